@@ -166,6 +166,8 @@ class MixedSite(Commands):
         sinks = yaml.safe_load((self.folder / "home/fleet.yaml").read_text())["events"][-2:]
         self.assertEqual([(sink.get("picture"), sink.get("tasks"), sink.get("except_tasks")) for sink in sinks],
                          [(True, ["door"], None), (None, None, ["door"])])
+        self.change("--events", f"{{post: '{self.hook}/wide', picture: false}}")
+        self.assertFalse(any("picture" in sink for sink in yaml.safe_load((self.folder / "home/fleet.yaml").read_text())["events"][-2:]))
 
     def test_a_new_broker_gets_no_task_that_was_not_named(self):
         first, second = self.new_broker().start().address, self.new_broker().start().address

@@ -70,9 +70,16 @@ struct SinkMatch {
   bool selects_alike = false;  // so the given sink means this entry
 };
 
-std::vector<SinkMatch> matches_of(const FleetText& text, const std::string& folder, const AnswerSink& sink) {
+// A key that was typed with its default, such as `picture: false`, has an empty value, and is removed from an entry.
+Keys given_keys(const Site& site, std::size_t sink) {
+  Keys given = keys_of(sink_yaml(site.sinks[sink]));
+  for (const auto& [position, key] : site.typed_sink_keys)
+    if (position == sink) given.try_emplace(key);
+  return given;
+}
+
+std::vector<SinkMatch> matches_of(const FleetText& text, const std::string& folder, const AnswerSink& sink, const Keys& given) {
   const std::vector<Keys> entries = text.entries(text.sinks_key());
-  const Keys given = keys_of(sink_yaml(sink));
   const std::string kind = answers::kind_name(sink.kind);
   std::vector<SinkMatch> matches;
   for (std::size_t i = 0; i < entries.size(); ++i) {
@@ -96,12 +103,13 @@ std::vector<SinkMatch> matches_of(const FleetText& text, const std::string& fold
 }
 
 Status set_sink_keys(FleetText& text, std::size_t entry, const Keys& keys) {
-  for (const auto& [key, value] : keys) TIDELINE_CHECK_OK(text.set(text.sinks_key(), entry, {key}, value));
+  for (const auto& [key, value] : keys)
+    TIDELINE_CHECK_OK(text.set(text.sinks_key(), entry, {key}, value.empty() ? std::nullopt : std::optional(value)));
   return {};
 }
 
 // Both return the entry that stands for the sink.
-Result<std::size_t> put_site_sink(FleetText& text, const AnswerSink& sink, std::vector<SinkMatch> matches) {
+Result<std::size_t> put_site_sink(FleetText& text, const AnswerSink& sink, const Keys& given, std::vector<SinkMatch> matches) {
   std::erase_if(matches, [](const SinkMatch& each) { return !each.selects_alike && (!each.has_all_keys || each.scope.is_only); });
   if (matches.empty()) {
     TIDELINE_CHECK_OK(append_sink(text, sink_yaml(sink), {}));
@@ -109,10 +117,11 @@ Result<std::size_t> put_site_sink(FleetText& text, const AnswerSink& sink, std::
   }
   const SinkMatch& best = *std::ranges::min_element(
       matches, {}, [](const SinkMatch& each) { return std::pair(each.scope.is_only, !each.has_all_keys); });
-  if (!best.has_all_keys) TIDELINE_CHECK_OK(set_sink_keys(text, best.index, keys_of(sink_yaml(sink))));
+  for (const SinkMatch& each : matches)
+    if (!each.has_all_keys && (&each == &best || each.scope != best.scope))
+      TIDELINE_CHECK_OK(set_sink_keys(text, each.index, given));
   if (!best.scope.is_only) return best.index;
   // Keys that were meant for single tasks, such as `picture`, must not spread to the others.
-  const Keys given = keys_of(sink_yaml(sink));
   const bool stays = std::ranges::any_of(best.keys, [&](const auto& key) { return !given.contains(key.first); });
   // Tasks with their own form of this sink must not get it twice.
   answers::SinkScope rest;
@@ -122,12 +131,11 @@ Result<std::size_t> put_site_sink(FleetText& text, const AnswerSink& sink, std::
   return stays ? text.entries(text.sinks_key()).size() - 1 : best.index;
 }
 
-Result<std::size_t> put_task_sink(FleetText& text, const AnswerSink& sink, const std::vector<SinkMatch>& matches,
-                                  const std::string& task) {
+Result<std::size_t> put_task_sink(FleetText& text, const AnswerSink& sink, const Keys& given,
+                                  const std::vector<SinkMatch>& matches, const std::string& task) {
   for (const SinkMatch& each : matches)
     if (each.scope.covers(task) && each.has_all_keys && (each.selects_alike || each.scope.is_only)) return each.index;
   const answers::SinkScope alone{.is_only = true, .names = {task}};
-  const Keys given = keys_of(sink_yaml(sink));
   Keys kept;  // of the entry that the task leaves
   const auto own =
       std::ranges::find_if(matches, [&](const SinkMatch& each) { return each.scope.covers(task) && each.selects_alike; });
@@ -155,14 +163,14 @@ Result<std::size_t> put_task_sink(FleetText& text, const AnswerSink& sink, const
 }
 
 // `claimed`: the entries that other sinks of the command line stand for.
-Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& sink, const TaskNames& tasks,
+Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& sink, const Keys& given, const TaskNames& tasks,
                 std::set<std::size_t>& claimed) {
   std::set<std::size_t> own;
   for (const std::string& task : tasks.empty() ? TaskNames{""} : tasks) {
-    std::vector<SinkMatch> matches = matches_of(text, folder, sink);
+    std::vector<SinkMatch> matches = matches_of(text, folder, sink, given);
     std::erase_if(matches, [&](const SinkMatch& each) { return claimed.contains(each.index); });
     TIDELINE_TRY(const std::size_t entry,
-                 task.empty() ? put_site_sink(text, sink, matches) : put_task_sink(text, sink, matches, task));
+                 task.empty() ? put_site_sink(text, sink, given, matches) : put_task_sink(text, sink, given, matches, task));
     own.insert(entry);
   }
   claimed.merge(own);
@@ -172,7 +180,7 @@ Status put_sink(FleetText& text, const std::string& folder, const AnswerSink& si
 // All entries of the sink's destination, since an older one keeps sending.
 std::string coverage_of(const FleetText& text, const std::string& folder, const AnswerSink& sink) {
   std::vector<std::string> parts;
-  for (const SinkMatch& each : matches_of(text, folder, sink)) {
+  for (const SinkMatch& each : matches_of(text, folder, sink, {})) {
     const std::vector<std::string> filter = answers::filter_keys(sink_of(each.keys).value_or(sink).filter);
     parts.push_back(scope_words(text, each.scope) + (filter.empty() ? "" : fmt::format(" with {{{}}}", fmt::join(filter, ", "))));
   }
@@ -269,10 +277,12 @@ std::string removed_sink_words(const FleetText& text, const std::vector<Keys>& e
 Status put_sinks(FleetText& text, const std::string& folder, const Site& site, const TaskNames& tasks,
                  std::vector<std::string>& notes) {
   std::set<std::size_t> claimed;
-  for (const AnswerSink& sink : site.sinks) {
+  for (std::size_t i = 0; i < site.sinks.size(); ++i) {
+    const AnswerSink& sink = site.sinks[i];
     const std::vector<Keys> before = text.entries(text.sinks_key());
-    TIDELINE_CHECK_OK(site.has_home_assistant && &sink == &site.sinks.back() ? put_home_assistant(text, sink, tasks, claimed)
-                                                                             : put_sink(text, folder, sink, tasks, claimed));
+    TIDELINE_CHECK_OK(site.has_home_assistant && &sink == &site.sinks.back()
+                          ? put_home_assistant(text, sink, tasks, claimed)
+                          : put_sink(text, folder, sink, given_keys(site, i), tasks, claimed));
     const std::vector<Keys> after = text.entries(text.sinks_key());
     const char* const change = after.size() > before.size() ? "added" : "changed";
     if (after != before || !tasks.empty())

@@ -251,6 +251,12 @@ Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<
   for (const std::string& source : sources) TIDELINE_CHECK_OK(add_source(source, here, site));
   TIDELINE_TRY(const std::vector<AnswerSink> parsed, answers::parse_sink_options(sinks));
   for (const AnswerSink& sink : parsed) TIDELINE_CHECK_OK(add_sink(sink, here, stored, site));
+  for (const std::string& typed : sinks) {
+    if (!typed.starts_with('{')) continue;
+    TIDELINE_TRY(const AnswerSink sink, answers::parse_answer_sink(typed));
+    const auto position = static_cast<std::size_t>(std::ranges::find(parsed, sink) - parsed.begin());
+    for (const auto& [key, value] : keys_of(typed)) site.typed_sink_keys.emplace(position, key);
+  }
   if (!home_assistant.empty()) TIDELINE_CHECK_OK(add_home_assistant(home_assistant, site));
   return site;
 }

@@ -71,6 +71,8 @@ struct Site {
   std::vector<std::string> unset = {};        // OPTION or OPTION=VALUE
   site::Texts dashboard = {};                 // as in site::Settings, with absolute paths
   std::optional<PhoneAccess> phone = {};
+  // By position in `sinks`, the keys that the user has typed.
+  std::multimap<std::size_t, std::string> typed_sink_keys = {};
 };
 
 // Whether the word is meant as a source, which need not exist or be valid.

@@ -17,12 +17,12 @@ inline bool has_renamed_state(const series::ReadingSource& source, const InputTe
   return input && input->tensor == series::kRenamedStateInput && source.format.fields == input->field_names;
 }
 
-// `format` with the field `state`, if only that gives readings. In CSV it must be the only column of numbers.
+// `format` with the field `state`, if the recording has only that. In CSV it must be the only column of numbers.
 inline series::ReadingFormat with_state_if_needed(std::string_view recording, const series::ReadingFormat& format) {
-  const auto gives_readings = [&](const series::ReadingFormat& tried) {
+  const auto has_field = [&](const series::ReadingFormat& tried) {
     bool is_found = false;
     (void)series::parse_readings(recording, "", tried, [&](const series::Reading& reading) {
-      is_found = reading.fault == series::ReadingFault::kNone;
+      is_found = reading.fault == series::ReadingFault::kNone || reading.fault == series::ReadingFault::kUnavailable;
       return !is_found;
     });
     return is_found;
@@ -32,7 +32,7 @@ inline series::ReadingFormat with_state_if_needed(std::string_view recording, co
   numbers.fields.clear();
   numbers.width = 0;
   const auto columns = series::parse_field_names(recording, "", numbers);
-  return columns && columns->size() <= 1 && !gives_readings(format) && gives_readings(state) ? state : format;
+  return columns && columns->size() <= 1 && !has_field(format) && has_field(state) ? state : format;
 }
 
 }  // namespace tideline
