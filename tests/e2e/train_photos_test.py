@@ -91,8 +91,9 @@ class JobOnPhotos(Photos):
         self.write_job(checkpoint={"folder": "kept"}, rounds=3)
         self.assertIn("not to round 0", self.tideline("train job.yaml --out . --resume").stderr)
 
-    def test_a_model_without_an_output_section_still_returns_scores_with_an_exit(self):
-        write_json(self.folder / "model.yaml", {"input": CONFIG["input"]})
+    def test_a_model_without_output_steps_still_returns_scores_with_an_exit(self):
+        output = onnx.load(self.folder / "model.onnx").graph.output[0].name
+        write_json(self.folder / "model.yaml", {"input": CONFIG["input"], "output": {"tensor": output}})
         self.write_job()
         self.tideline("train job.yaml --add-exit map")
         self.tideline("run trained/model.onnx --input photos/dusk/0.png -n 1 --warmup 0 --save-output saved")

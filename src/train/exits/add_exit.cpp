@@ -172,8 +172,8 @@ Result<AddedExit> add_exit(const AddExitRequest& request, const AddExitControl& 
   }
   const TrainedClassifier classifier{place.answer, static_cast<std::size_t>(place.classes), added.accuracy, added.exits};
   // Labels would add output steps, and the clients of a model without any expect its scores in the order of the classes.
-  const std::vector<std::string> unlabelled =
-      request.own.settings.output ? std::vector<std::string>() : std::exchange(job.classes, {});
+  const bool has_steps = request.own.settings.output && !request.own.settings.output->steps.empty();
+  const std::vector<std::string> unlabelled = has_steps ? std::vector<std::string>() : std::exchange(job.classes, {});
   TIDELINE_TRY(std::string config, classifier_config(job, request.own, whole.graph(), data.test, classifier, control.note));
   if (!unlabelled.empty())
     config += fmt::format("# The classes of the scores: {}\n", printable(fmt::format("{}", fmt::join(unlabelled, ", ")), 4000));

@@ -195,15 +195,17 @@ void Crew::drop_silent() {
 
 Result<Answer> Crew::next_called(SteadyTime deadline) {
   const auto pause = std::min(kProbePause, std::chrono::duration_cast<std::chrono::nanoseconds>(job_.deadlines.patience));
+  const bool lists_classes = !class_names_ && !job_.target.is_regression() && (job_.input || job_.recordings);
+  const bool probes = job_.new_head || lists_classes;
   while (true) {
-    auto answer = answers_.pop(job_.new_head ? std::min(deadline, deadline_in(pause)) : deadline);
+    auto answer = answers_.pop(probes ? std::min(deadline, deadline_in(pause)) : deadline);
     if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[train] interrupted"};
     if (answer && places_[answer->worker].is_silent)
       answer->status = Error{ErrorCode::kDeadlineExceeded, "it has stopped responding"};
     if (answer) return std::move(*answer);
     if (std::chrono::steady_clock::now() >= deadline)
       return Error{ErrorCode::kDeadlineExceeded, "[train] not every worker was ready before the timeout"};
-    if (job_.new_head) drop_silent();
+    if (probes) drop_silent();
   }
 }
 
