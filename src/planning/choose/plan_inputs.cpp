@@ -12,6 +12,7 @@
 #include "core/base/text.h"
 #include "core/codec/entropy_coded.h"
 #include "core/platform/files.h"
+#include "core/platform/host.h"
 #include "core/platform/source.h"
 #include "models/load/configured.h"
 #include "models/load/variants.h"
@@ -317,6 +318,9 @@ Status measure_missing(const Cluster& cluster, const PlanInputArguments& argumen
       TIDELINE_TRY(Profile profile, measure_here(loaded, like, Millis{arguments.profile_seconds * 1e3}, codecs, control));
       inputs.profiles.push_back(std::make_unique<Profile>(std::move(profile)));
       measured[kind] = inputs.profiles.back().get();
+      if (stated.threads > allowed_cores())
+        inputs.notes.push_back(fmt::format("{} threads were timed on this host's {} core(s), so node '{}' may be much faster",
+                                           stated.threads, allowed_cores(), stated.name));
     }
     inputs.by_node[node] = measured[kind];
   }

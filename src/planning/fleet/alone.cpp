@@ -93,6 +93,17 @@ bool has_tiles_without_budgets(Fleet fleet, const FleetProfiles& profiles, const
   return find_tiles_alone(fleet, profiles, task).has_value();
 }
 
+// Empty unless a node might meet the deadline with all its cores, and its profile cannot tell.
+std::string cores_advice(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t node,
+                         Millis latency) {
+  const Profile* const profile = profiles.of_task(task)[node];
+  if (profile == nullptr || profile->threads > 1 || (profile->speeds && !profile->speeds->is_provisional) ||
+      latency / workers_of(fleet, profiles, node) > task.time_left())
+    return {};
+  return fmt::format("; if node '{}' can use several cores for a request, run `tideline profile --cluster` while it is idle",
+                     fleet.cluster.nodes[node].name);
+}
+
 // `limit_hz`: set to what the nodes can compute, if the rate is what is impossible.
 Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t source,
                     double& limit_hz) {
@@ -117,9 +128,10 @@ Status check_source(const Fleet& fleet, const FleetProfiles& profiles, const Fle
   if (best.latency > task.time_left())
     return impossible(
         "task '{}' has a deadline of {}, but even without other tasks its fastest placement takes {} (model '{}' {}): give it a "
-        "longer deadline{}",
+        "longer deadline{}{}",
         task.name, format_millis(task.deadline), format_millis(best.latency + task.devices_take), model,
-        describe_route(fleet, profiles, task, *best.fastest), task.allowed_cuts.empty() ? "" : " or more `allowed_cuts`");
+        describe_route(fleet, profiles, task, *best.fastest), task.allowed_cuts.empty() ? "" : " or more `allowed_cuts`",
+        cores_advice(fleet, profiles, task, best.fastest->server, best.latency));
   double single_hz = 0, together_hz = 0;
   for (const auto& [node, rate_hz] : best.rates_hz) single_hz = std::max(single_hz, rate_hz);
   // No replicas carry more than all of these nodes do with the whole model, or in the best split.

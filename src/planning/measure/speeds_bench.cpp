@@ -125,6 +125,8 @@ Result<CoreSpeeds> speeds_of(const SpeedsBench& bench, int workers, Millis one_c
   TIDELINE_TRY(const auto lone, bench.measure(1, cores));
   speeds.lone = std::max(typical(lone.front().wall) / unit, 1.0 / cores);
   speeds.is_provisional |= joint_ms(full, &RunSamples::wall) > kDisturbed * on_core || is_starved(lone.front());
+  // Only the calling thread's wait is known. Another one has waited if they are clearly slower together than one alone.
+  speeds.is_provisional |= speeds.lone > kDisturbed * full_ms / unit;
   return speeds;
 }
 
