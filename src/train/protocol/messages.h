@@ -21,7 +21,7 @@ namespace tideline::train {
 // A capability of workers in HELLO. Those of training begin at bit 32.
 inline constexpr std::uint64_t kCapTrainClasses = std::uint64_t{1} << 32;
 // It gives summaries and trains new heads.
-inline constexpr std::uint64_t kCapTrainSummaries = std::uint64_t{1} << 33;
+inline constexpr std::uint64_t kCapTrainSummaries = std::uint64_t{1} << 34;
 
 // Coordinator to worker, first: what is trained. Payload: the model's file, then the state that this worker had at a checkpoint
 // (none at a start). Answered by TRAIN_READY.
