@@ -174,6 +174,12 @@ class Variants(Case):
         profile = self.tideline(f"profile {MODEL} --codecs none --time 0.02s -o json").json()
         for each in (profile, *(variant["profile"] for variant in profile["variants"])):
             set_times(each, SLOW_MS if each is profile else SLOW_MS / 2)
+        # On a busy host, its measured times could exceed the fixed ones of a variant.
+        (early,) = profile["exits"]
+        for block in early["blocks"]:
+            block.update(time_ms=0, spread_ms=0)
+        for cut in early["cuts"]:
+            cut.update(start_ms=0, end_ms=0)
         write_json(self.folder / "gateway.json", profile)
         for options, expected in (("0.95", (None, {"half": 1})), ("0.5", ("early", None)), ("0.5 --adapt", (None, None))):
             run = f"run {MODEL} --cluster alone.yaml -n 1 --verify -o json --limit accuracy={options}"
