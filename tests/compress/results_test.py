@@ -10,7 +10,7 @@ import onnx
 import onnxruntime
 from harness import Case
 from onnx import TensorProto, helper, numpy_helper
-from PIL import Image
+from stripes import write_png
 
 WIDTH = 64
 RANDOM = np.random.default_rng(1)
@@ -117,7 +117,7 @@ class Results(Case):
         net("Gemm", net("Flatten", "x"), weights(WIDTH, WIDTH, random=random), name="y")
         self.save(net, ["y"], INPUTS.reshape(-1, 1, 1, 8, 8))
         for file in list(self.folder.glob("in/*.npy")):
-            Image.fromarray(random.integers(0, 256, (8, 8), np.uint8)).save(file.with_suffix(".png"))
+            write_png(file.with_suffix(".png"), random.integers(0, 256, (8, 8), np.uint8))
             file.unlink()
         config = {"input": {"size": [8, 8], "channels": "grey", "mean": 0.5}}
         self.assertTrue(self.report("--method svd --set error=0.9", config)["usable"])
