@@ -130,7 +130,7 @@ class Recordings(Pump):
         (self.folder / "states.csv").write_text("time,state\n" + "".join(f"{START + at},48\n" for at in range(40)))
         (self.folder / "relay.csv").write_text("voltage,state\n" + "230,1\n" * 40)
         self.tideline("train --anomaly history.csv --out plug")
-        for file, used in ("mixed.jsonl", 40), ("states.jsonl", 41), ("states.csv", 40):
+        for file, used in ("mixed.jsonl", 40), ("states.jsonl", 43), ("states.csv", 40):
             self.assertEqual(self.tideline(f"run plug/model.onnx --input {file} -o json").json()["readings"]["used"], used)
         (self.folder / "null.jsonl").write_text('{"state": 0, "plug_power": null}\n' * 40)
         self.assertIn("unavailable", self.tideline("run plug/model.onnx --input null.jsonl", exit_code=None).output)

@@ -90,7 +90,7 @@ class StoredPhone(unittest.TestCase):
         request(READINGS, "v1/readings/pump/west", [{"pump_flow": each["flow"]} for each in readings(WINDOW)])
         site.wait_for("no result", lambda: any(event["sensor"] == "west" for event in events(site, "all")))
         (site.folder / "states.csv").write_text("state\n" + "48\n" * WINDOW)
-        self.assertRegex(site.run("run", "home/models/pump/model.onnx", "--input", "states.csv", "-o", "json"), f'"used": ?{WINDOW}')
+        self.assertRegex(site.run("run", "home/models/model.onnx", "--input", "states.csv", "-o", "json"), f'"used": ?{WINDOW}')
 
 
 if __name__ == "__main__":
