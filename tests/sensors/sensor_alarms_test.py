@@ -132,6 +132,8 @@ class Recordings(Pump):
         self.tideline("train --anomaly history.csv --out plug")
         for file, used in ("mixed.jsonl", 40), ("states.jsonl", 43), ("states.csv", 40):
             self.assertEqual(self.tideline(f"run plug/model.onnx --input {file} -o json").json()["readings"]["used"], used)
+        (self.folder / "empty.csv").write_text("state,plug_power\n" + "0,\n" * 40)
+        self.assertIn("is missing", self.tideline("run plug/model.onnx --input empty.csv", exit_code=None).output)
         (self.folder / "null.jsonl").write_text('{"state": 0, "plug_power": null}\n' * 40)
         self.assertIn("unavailable", self.tideline("run plug/model.onnx --input null.jsonl", exit_code=None).output)
         self.assertIn("no column 'plug_power'", self.tideline("run plug/model.onnx --input relay.csv", exit_code=3).stderr)

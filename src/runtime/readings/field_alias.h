@@ -19,6 +19,10 @@ inline bool has_renamed_state(const series::ReadingSource& source, const InputTe
 
 // `format` with the field `state`, if the recording has only that. In CSV it must be the only column of numbers.
 inline series::ReadingFormat with_state_if_needed(std::string_view recording, const series::ReadingFormat& format) {
+  // A field that is named but always empty gives no readings either. Behind a dot, the name is that of the entity.
+  for (const std::string& name : format.fields)
+    for (std::size_t at = recording.find(name); at < recording.size(); at = recording.find(name, at + 1))
+      if (at == 0 || recording[at - 1] != '.') return format;
   const auto has_field = [&](const series::ReadingFormat& tried) {
     bool is_found = false;
     (void)series::parse_readings(recording, "", tried, [&](const series::Reading& reading) {
