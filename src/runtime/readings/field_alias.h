@@ -19,10 +19,6 @@ inline bool has_renamed_state(const series::ReadingSource& source, const InputTe
 
 // `format` with the field `state`, if the recording has only that. In CSV it must be the only column of numbers.
 inline series::ReadingFormat with_state_if_needed(std::string_view recording, const series::ReadingFormat& format) {
-  // A field that is named but always empty gives no readings either. Behind a dot, the name is that of the entity.
-  for (const std::string& name : format.fields)
-    for (std::size_t at = recording.find(name); at < recording.size(); at = recording.find(name, at + 1))
-      if (at == 0 || recording[at - 1] != '.') return format;
   const auto has_field = [&](const series::ReadingFormat& tried) {
     bool is_found = false;
     (void)series::parse_readings(recording, "", tried, [&](const series::Reading& reading) {
@@ -36,7 +32,11 @@ inline series::ReadingFormat with_state_if_needed(std::string_view recording, co
   numbers.fields.clear();
   numbers.width = 0;
   const auto columns = series::parse_field_names(recording, "", numbers);
-  return columns && columns->size() <= 1 && !has_field(format) && has_field(state) ? state : format;
+  if (format.fields.size() != 1 || !columns || columns->size() > 1) return format;
+  // A field that is named but always empty gives no readings either. JSON has no columns.
+  const bool is_named = columns->empty() ? recording.find('"' + format.fields.front() + "\":") != std::string_view::npos
+                                         : series::parse_field_names(recording, "", format).has_value();
+  return !is_named && !has_field(format) && has_field(state) ? state : format;
 }
 
 }  // namespace tideline
