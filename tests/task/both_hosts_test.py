@@ -2,9 +2,11 @@
 """Outages and edits have the same effect on a task whether the coordinator or a node reads its source."""
 import json
 import signal
+import socket
 import threading
 import time
 import unittest
+import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
@@ -111,6 +113,41 @@ class OnTheCoordinator(OnANode):
             finally:
                 is_edited.set()
         self.assertEqual([client.result() for client in clients], [{200}] * 4)
+
+    def test_a_task_that_does_not_run_yet_gets_503(self):
+        """The port is busy at the start, so only a deployment opens a feed, and tasks that are not admitted get none."""
+        site, port = self.site, free_port(self.site.host)
+        form = (b'--part\r\nContent-Disposition: form-data; name="image"; filename="a.jpg"\r\n\r\n'
+                + (self.folder / "sample.jpg").read_bytes() + b"\r\n--part--\r\n")
+
+        def statuses(*routes):
+            for route in routes:
+                request = urllib.request.Request(f"http://{site.host}:{port}/v1/{route}", form,
+                                                 {"Content-Type": "multipart/form-data; boundary=part"})
+                try:
+                    response = urllib.request.urlopen(request, timeout=TIMEOUT_S)
+                except urllib.error.HTTPError as error:
+                    response = error
+                with response:
+                    yield response.status
+
+        site.add_detector()
+        site.add_running_sum("sum", READINGS)
+        running = {"model": "lines", "frames": {"listen": f"{site.host}:{port}"}, "events": [site.sink(COORDINATOR)]}
+        waiting = running | {"rate": "1000/s", "node": "gateway", "deadline": "6ms"}
+        pump = waiting | {"model": "sum", "frames": running["frames"] | {"fields": ["a", "b"]}}
+        site.write_tasks(first=waiting, second=running, pump=pump)
+        with socket.create_server((site.host, port)):
+            site.start()
+            site.wait_for_task("second", lambda task: task["state"] != "running")
+        site.wait_for_task("second", lambda task: task["state"] == "running")
+        self.assertEqual([*statuses("vision/custom/first", "vision/detection", "readings/pump", "vision/custom/second")],
+                         [503, 503, 503, 200])
+
+        for tasks, default in ({"second": running}, 200), ({"new": waiting, "second": running}, 503):
+            site.write_tasks(**tasks)
+            site.run("fleet", "reload", "fleet.yaml")
+            self.assertEqual([*statuses("vision/custom/first", "readings/pump", "vision/detection")], [404, 404, default])
 
 
 if __name__ == "__main__":

@@ -46,6 +46,7 @@ Status restore_task(FleetParts& parts, const ListedTask& listed) {
 
 // A fault in a task of the fleet file is an error. A submitted task is only set aside, since no edit of the file can repair it.
 Status restore_tasks(FleetParts& parts, const std::vector<ListedTask>& listed) {
+  parts.io.expect_posts(listed, parts.wanted.models());
   for (const ListedTask& task : listed) {
     Status restored = restore_task(parts, task);
     if (restored) continue;

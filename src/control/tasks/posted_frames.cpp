@@ -28,6 +28,10 @@ Answers answers_of(const Chain& chain) {
   }
 }
 
+Error not_running_yet(const std::string& task) {
+  return {ErrorCode::kOverloaded, fmt::format("[fleet] task '{}' does not run yet, or is not admitted", task)};
+}
+
 }  // namespace
 
 void PostedFrames::note(const Status& outcome) {
@@ -79,8 +83,7 @@ Result<http::VisionResult> PostedFrames::run(const std::string& picture) {
       pipeline = next->second.pipeline.lock();
     }
   }
-  if (!pipeline)
-    return Error{ErrorCode::kOverloaded, fmt::format("[fleet] task '{}' does not run yet, or is not admitted", task_)};
+  if (!pipeline) return not_running_yet(task_);
   TIDELINE_TRY(const InferResponse seen, pipeline->submit(inputs, frame));
   ModelResult result = decode_result(signature_, seen.outputs, seen_pictures(signature_, *inputs));
   if (std::holds_alternative<OutputArrays>(result))
@@ -102,6 +105,27 @@ FrameCounts PostedFrames::counts() const {
 }
 
 PostedFeeds::PostedFeeds(http::Security security) : security_(std::move(security)) { security_.accepts_form_key = true; }
+
+void PostedFeeds::expect(const std::vector<ExpectedTask>& tasks) {
+  std::map<std::string, std::vector<http::VisionTask>> pictures;
+  std::map<std::string, std::set<std::string, std::less<>>> readings;
+  for (const auto& [task, loaded] : tasks) {
+    if (!task->frames.listens() || loaded == nullptr) continue;
+    const std::string& address = task->frames.text;
+    places_.try_emplace(address);
+    if (task->frames.kind == FrameOrigin::Kind::kReadings)
+      readings[address].insert(task->name);
+    else if (std::ranges::count(pictures[address], task->name, &http::VisionTask::name) == 0)
+      pictures[address].push_back(
+          {.name = task->name,
+           .is_classifier = answers_of(loaded->chain) == Answers::kClasses,
+           .ask = [name = task->name](const std::string&) -> Result<http::VisionResult> { return not_running_yet(name); }});
+  }
+  for (const auto& [address, place] : places_) {
+    place.tasks->set_placeholders(std::move(pictures[address]));
+    place.readings->expect(std::move(readings[address]));
+  }
+}
 
 void PostedFeeds::close_unused(const std::vector<FleetTask>& tasks) {
   std::erase_if(places_, [&](const auto& place) {

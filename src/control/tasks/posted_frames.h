@@ -66,9 +66,17 @@ class PostedFrames final : public FrameFeed {
   FrameCounts counts_;
 };
 
+struct ExpectedTask {
+  const FleetTask* task = nullptr;
+  const LoadedModel* loaded = nullptr;  // null in a simulation
+};
+
 class PostedFeeds {
  public:
   explicit PostedFeeds(http::Security security);
+  // Call it before the first feed opens an address. Requests for these tasks get 503 while they have no feed, and their order
+  // decides who serves the routes without a name. It replaces the previous list, and keeps no pointer.
+  void expect(const std::vector<ExpectedTask>& tasks);
   // Listens from now on. The task is asked for as long as somebody keeps its feed. kInvalidArgument for a model that answers with
   // neither boxes nor classes, to verify, and for an address that cannot be listened at.
   Result<std::shared_ptr<FrameFeed>> feed_of(const FleetTask& task, const ModelInputs& inputs);

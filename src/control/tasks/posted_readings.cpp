@@ -35,6 +35,16 @@ void PostedReadings::add(std::string task, std::weak_ptr<ReadingFeed> feed) {
   feeds_.emplace_back(std::move(task), std::move(feed));
 }
 
+void PostedReadings::expect(std::set<std::string, std::less<>> tasks) {
+  const std::lock_guard lock(mutex_);
+  expected_ = std::move(tasks);
+}
+
+bool PostedReadings::is_expected(std::string_view task) const {
+  const std::lock_guard lock(mutex_);
+  return expected_.contains(task);
+}
+
 std::shared_ptr<ReadingFeed> PostedReadings::feed_of(std::string_view task) const {
   const std::lock_guard lock(mutex_);
   std::shared_ptr<ReadingFeed> found;
@@ -53,6 +63,7 @@ http::Response PostedReadings::handle(const http::Request& request) const {
   const std::string_view path = std::string_view(request.path).substr(kReadingsPath.size());
   const std::size_t slash = std::min(path.find('/'), path.size());
   const std::shared_ptr<ReadingFeed> feed = feed_of(path.substr(0, slash));
+  if (!feed && is_expected(path.substr(0, slash))) return retry_later("the task does not run yet");
   if (!feed) return readings_error(404, fmt::format("no task '{}' takes readings here", printable(path.substr(0, slash))));
   if (request.body.size() > kReadingsBodyBytesMax)
     return readings_error(413, fmt::format("send at most {} bytes of readings in one request", kReadingsBodyBytesMax));

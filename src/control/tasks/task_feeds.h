@@ -44,6 +44,8 @@ class TaskFeeds {
   }
   // The tasks after an edit. Feeds that exist keep their connections.
   void set_tasks(const std::vector<FleetTask>& tasks);
+  // As PostedFeeds::expect().
+  void expect_posts(const std::vector<ExpectedTask>& tasks) { posted_.expect(tasks); }
   // Stops listening at the addresses that none of these tasks has.
   void close_unused(const std::vector<FleetTask>& tasks) { posted_.close_unused(tasks); }
 

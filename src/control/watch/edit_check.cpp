@@ -32,6 +32,11 @@ Status check_sources(const fleet::LoadedFleet& loaded, const fleet::Fleet& befor
   TIDELINE_TRY(const fleet::HeldModels models,
                fleet::hold_models(fleet, loaded.models, loaded.groups, nullptr, {.opens_stdin = false}, control));
   fleet::TaskFeeds feeds(fleet.tasks, {}, fleet.folder, "");
+  // The check listens at new addresses for a moment.
+  std::vector<fleet::ExpectedTask> expected;
+  expected.reserve(fleet.tasks.size());
+  for (const fleet::FleetTask& task : fleet.tasks) expected.push_back({&task, models[task.model]->inputs.loaded});
+  feeds.expect_posts(expected);
   for (const fleet::FleetTask& task : fleet.tasks) {
     if (!task.devices.empty()) continue;
     const fleet::ModelInputs& inputs = models[task.model]->inputs;

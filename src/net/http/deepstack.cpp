@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cmath>
 #include <cstdint>
+#include <map>
 #include <optional>
 
 #include <fmt/format.h>
@@ -138,20 +139,30 @@ std::shared_ptr<const VisionTask> DeepStack::add(VisionTask task) {
   auto added = std::make_shared<const VisionTask>(std::move(task));
   const std::lock_guard lock(mutex_);
   std::erase_if(tasks_, [](const auto& one) { return one.expired(); });
-  // The order decides who serves the default routes, so the successor of a task follows it directly.
-  const auto same = std::find_if(tasks_.begin(), tasks_.end(), [&](const auto& one) {
-    const auto other = one.lock();
-    return other && other->name == added->name;
-  });
-  tasks_.insert(same == tasks_.end() ? same : same + 1, added);
+  tasks_.push_back(added);
   return added;
 }
 
-std::vector<std::shared_ptr<const VisionTask>> DeepStack::tasks() const {
-  std::vector<std::shared_ptr<const VisionTask>> all;
+void DeepStack::set_placeholders(std::vector<VisionTask> placeholders) {
   const std::lock_guard lock(mutex_);
-  for (const auto& one : tasks_)
-    if (auto task = one.lock()) all.push_back(std::move(task));
+  placeholders_.clear();
+  for (VisionTask& task : placeholders) placeholders_.push_back(std::make_shared<const VisionTask>(std::move(task)));
+}
+
+std::vector<std::shared_ptr<const VisionTask>> DeepStack::tasks() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::shared_ptr<const VisionTask>> all = placeholders_;
+  std::map<std::string_view, std::size_t> positions;
+  for (std::size_t i = 0; i < placeholders_.size(); ++i) positions.emplace(placeholders_[i]->name, i);
+  for (const auto& one : tasks_) {
+    auto task = one.lock();
+    if (!task) continue;
+    const std::size_t at = positions.emplace(task->name, all.size()).first->second;
+    if (at == all.size())
+      all.push_back(std::move(task));
+    else if (at < placeholders_.size() && all[at] == placeholders_[at] && all[at]->is_classifier == task->is_classifier)
+      all[at] = std::move(task);
+  }
   return all;
 }
 

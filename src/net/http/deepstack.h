@@ -42,8 +42,10 @@ struct VisionTask {
 
 class DeepStack {
  public:
-  // The task is there as long as somebody keeps what this returns. The first is the one that was added first.
+  // The task is there as long as somebody keeps what this returns. Of two with one name, the earlier one is asked.
   [[nodiscard]] std::shared_ptr<const VisionTask> add(VisionTask task);
+  // These tasks come first, in this order. Each is asked while no task of its name and type has been added.
+  void set_placeholders(std::vector<VisionTask> placeholders);
   Response handle(const Request& request) const;
   // For ServerSettings: clients parse every reply as JSON.
   static Response error_reply(int status, std::string_view message);
@@ -52,7 +54,8 @@ class DeepStack {
   std::vector<std::shared_ptr<const VisionTask>> tasks() const;
 
   mutable std::mutex mutex_;
-  std::vector<std::weak_ptr<const VisionTask>> tasks_;  // guarded by mutex_
+  std::vector<std::weak_ptr<const VisionTask>> tasks_;           // guarded by mutex_
+  std::vector<std::shared_ptr<const VisionTask>> placeholders_;  // guarded by mutex_
 };
 
 }  // namespace tideline::http

@@ -8,6 +8,7 @@
 #include "control/coordinator/group_cameras.h"
 #include "control/coordinator/node_cameras.h"
 #include "control/coordinator/retired_results.h"
+#include "control/coordinator/site_edit.h"
 #include "control/coordinator/state_keys.h"
 #include "control/tasks/fleet_models.h"
 #include "control/tasks/posted_frames.h"
@@ -120,6 +121,15 @@ std::vector<std::string> TaskIo::close(bool is_taken_down) {
   return summary;
 }
 
+void TaskIo::expect_posts(const std::vector<ListedTask>& coming, const HeldModels& models) {
+  std::vector<ExpectedTask> expected;
+  for (const auto& task : wanted_.tasks())
+    if (!task->is_removed || task->io.feed) expected.push_back({&task->task, wanted_.model_of(task->task)->inputs.loaded});
+  for (const ListedTask& listed : coming)
+    if (!listed.is_removed && listed.unfit.empty()) expected.push_back({&listed.task, models[listed.task.model]->inputs.loaded});
+  feeds_.expect_posts(expected);
+}
+
 Status TaskIo::open_input(ManagedTask& task) {
   if (const auto& host_of = wanted_.setup().host_of) {
     task.io.cameras = host_of(task.task, sink_of(task));
@@ -206,6 +216,7 @@ void TaskIo::commit_inputs() {
   for (const auto& task : wanted_.tasks())
     if (task->io.feed) fed.insert(task->name());
   feeds_.keep_only(fed);
+  expect_posts({}, {});
   feeds_.kept().tick(publisher_->secured());
 }
 

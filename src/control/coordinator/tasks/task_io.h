@@ -14,6 +14,8 @@
 
 namespace tideline::fleet {
 
+struct ListedTask;
+
 class TaskIo {
  public:
   using Accounts = std::function<std::map<std::string, SourceAccount>()>;
@@ -29,6 +31,8 @@ class TaskIo {
   // Closes the sinks, and returns a summary line for each. Nodes stop their cameras only if the fleet `is_taken_down`.
   std::vector<std::string> close(bool is_taken_down);
 
+  // Tells the HTTP listeners of the wanted tasks, and of those whose inputs are about to open. `models` are those of `coming`.
+  void expect_posts(const std::vector<ListedTask>& coming, const HeldModels& models);
   // Gives the task its feed or its cameras.
   Status open_input(ManagedTask& task);
   // Opens the feed that a task of an edited fleet would have, or returns null if it needs none in this process.
@@ -37,7 +41,7 @@ class TaskIo {
   void pause_input(ManagedTask& task) const;
   // Ends the streams of the task's cameras for good.
   static void end_cameras(ManagedTask& task);
-  // Closes the queues of tasks that are gone, and commits the others.
+  // Closes the queues of tasks that are gone, and commits the others. The listeners then expect only the wanted tasks.
   void commit_inputs();
   // Returns the callbacks that count the task's requests and what they use of the site. They keep its model alive.
   RequestSink sink_of(const ManagedTask& task) const;

@@ -51,6 +51,7 @@ Result<std::vector<EditedTask>> prepare_tasks(FleetParts& parts, const FleetEdit
   for (const ListedTask& task : listed)
     if (task.unfit.empty()) fitting.push_back(task.task);
   parts.io.feeds().set_tasks(fitting);
+  parts.io.expect_posts(listed, edit.models);
   std::map<std::string, ManagedTask*> present;
   for (const auto& task : parts.wanted.tasks()) present[task->name()] = task.get();
   std::vector<EditedTask> tasks;
