@@ -136,6 +136,16 @@ class Recordings(Pump):
         self.assertIn("is missing", self.tideline("run plug/model.onnx --input empty.csv", exit_code=None).output)
         (self.folder / "null.jsonl").write_text('{"state": 0, "plug_power": null}\n' * 40)
         self.assertIn("unavailable", self.tideline("run plug/model.onnx --input null.jsonl", exit_code=None).output)
+        for file, head, row in (("cell.csv", "kind,state,note\n", "plug_power,48,"),
+                                ("comment.csv", "# plug_power\nroom,state\n", "hall,48"),
+                                ("value.jsonl", '# "plug_power": W\n', '{"name": "plug_power", "state": 48}')):
+            with self.subTest(file):
+                (self.folder / file).write_text(head + f"{row}\n" * 40)
+                self.assertEqual(self.tideline(f"run plug/model.onnx --input {file} -o json").json()["readings"]["used"], 40)
+        for entry in '"Plug_Power": ""', '"plug_power" : ""', r'"plug\u005fpower": ""', '"attributes": {"plug_power": 48}':
+            with self.subTest(entry):
+                (self.folder / "key.jsonl").write_text(f'{{"state": 0, {entry}}}\n' * 40)
+                self.assertIn("is missing", self.tideline("run plug/model.onnx --input key.jsonl", exit_code=None).output)
         self.assertIn("no column 'plug_power'", self.tideline("run plug/model.onnx --input relay.csv", exit_code=3).stderr)
         self.tideline("train --anomaly history.csv --fields power --out plug")
         self.assertIn("no column 'power'", self.tideline("run plug/model.onnx --input states.csv", exit_code=3).stderr)

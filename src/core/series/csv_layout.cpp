@@ -5,6 +5,7 @@
 #include <charconv>
 #include <map>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -51,9 +52,8 @@ std::optional<std::size_t> column_number(std::string_view name) {
 // The exact name, or else the name in any case.
 std::vector<std::size_t> columns_named(const Cells& columns, std::string_view name) {
   std::vector<std::size_t> exact, similar;
-  const std::string lower = lower_case(name);
   for (std::size_t i = 0; i < columns.size(); ++i)
-    if (columns[i].size() == name.size() && lower_case(columns[i]) == lower) (columns[i] == name ? exact : similar).push_back(i);
+    if (is_same_name(columns[i], name)) (columns[i] == name ? exact : similar).push_back(i);
   return exact.empty() ? similar : exact;
 }
 
@@ -371,6 +371,24 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
   if (std::ranges::equal(stripped, rows)) return plain;
   Result<CsvLayout> with_units = find_plain_layout(std::vector<std::string_view>(stripped.begin(), stripped.end()), format);
   return with_units && with_units->has_header ? with_units : plain;
+}
+
+std::optional<CsvLayout> find_header_with_any(Rows rows, const std::vector<std::string>& names) {
+  // A cell, a comment or a title may have a name too.
+  const auto rank = [&](const CsvLayout& layout) {
+    const bool is_data = std::ranges::any_of(layout.columns, is_value_cell) || std::ranges::any_of(layout.columns, is_time_cell);
+    return std::tuple(!is_data, !rows[layout.first_row - 1].starts_with('#'), count_filled(layout.columns), layout.first_row);
+  };
+  std::optional<CsvLayout> best;
+  for (const std::string& name : names)
+    if (auto layout = find_layout(rows, {.fields = {name}});
+        layout && layout->has_header && (!best || rank(*layout) > rank(*best)))
+      best = std::move(*layout);
+  return best;
+}
+
+bool is_same_name(std::string_view one, std::string_view other) {
+  return one.size() == other.size() && lower_case(one) == lower_case(other);
 }
 
 Result<bool> follow_header(const Cells& cells, CsvLayout& layout) {

@@ -49,6 +49,10 @@ std::string time_of_row(const std::vector<std::string>& cells, const CsvLayout& 
 bool is_data_row(std::string_view row);
 // `rows`: the first ones that are not blank. kInvalidArgument says what to change.
 Result<CsvLayout> find_layout(std::span<const std::string_view> rows, const ReadingFormat& format);
+// The layout of the row that is most like a header among those that have one of `names`; nothing if no row has any.
+std::optional<CsvLayout> find_header_with_any(std::span<const std::string_view> rows, const std::vector<std::string>& names);
+// Names are compared in any letter case.
+bool is_same_name(std::string_view one, std::string_view other);
 // Whether a row among the data is another header, as where files were joined. The layout then follows it, by the columns' names.
 // kInvalidArgument if it lacks one that is read.
 Result<bool> follow_header(const std::vector<std::string>& cells, CsvLayout& layout);

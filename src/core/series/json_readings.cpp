@@ -311,4 +311,16 @@ bool read_json(std::string_view text, std::size_t line, const ReadingFormat& for
                              : walker.walk(json);
 }
 
+void read_json_keys(std::string_view text, const std::function<void(const std::string&)>& take) {
+  const ReadingJson root = parse_leniently(text);
+  for (std::vector<const ReadingJson*> open{&root}; !open.empty();) {
+    const ReadingJson& json = *open.back();
+    open.pop_back();
+    for (auto entry = json.begin(); json.is_structured() && entry != json.end(); ++entry) {
+      if (json.is_object()) take(entry.key());
+      if (entry->is_structured()) open.push_back(&*entry);
+    }
+  }
+}
+
 }  // namespace tideline::series

@@ -14,5 +14,7 @@ bool is_json(std::string_view text);
 
 // Gives at least one reading, which is malformed if the text is. False: `take` has stopped it.
 bool read_json(std::string_view text, std::size_t line, const ReadingFormat& format, const TakeReading& take);
+// Gives the keys of all objects, at any depth; none if the text is malformed.
+void read_json_keys(std::string_view text, const std::function<void(const std::string&)>& take);
 
 }  // namespace tideline::series

@@ -14,6 +14,7 @@
 #include "core/base/text.h"
 #include "core/series/csv_readings.h"
 #include "core/series/json_readings.h"
+#include "core/series/reading_names.h"
 #include "core/series/sensor_column.h"
 #include "core/series/time_cells.h"
 
@@ -96,14 +97,16 @@ class RowCursor {
   std::string_view row_;
 };
 
-Status parse_json_text(std::string_view text, std::string_view name, const ReadingFormat& format, const TakeReading& take) {
+// Gives each JSON line with its number, or one document with the number 0, until `take` returns false.
+Status split_json_text(std::string_view text, std::string_view name,
+                       const std::function<bool(std::string_view, std::size_t)>& take) {
   RowCursor rows(text, false);
   // In JSON lines the first line may be cut off. In one indented document, the second line is no JSON by itself.
   RowCursor start = rows;
   const auto is_line = [&] { return start.next() && start.row().size() <= kRowBytesMax && is_json(start.row()); };
   if (!is_line()) {
     if (text.size() <= limits::kConfigFileBytesMax && is_json(text)) {
-      (void)read_json(text, 0, format, take);
+      (void)take(text, 0);
       return {};
     }
     if (!is_line()) {
@@ -112,9 +115,14 @@ Status parse_json_text(std::string_view text, std::string_view name, const Readi
     }
   }
   while (rows.next())
-    if (!(rows.row().size() > kRowBytesMax ? take(too_long(rows.line())) : read_json(rows.row(), rows.line(), format, take)))
-      break;
+    if (!take(rows.row(), rows.line())) break;
   return {};
+}
+
+Status parse_json_text(std::string_view text, std::string_view name, const ReadingFormat& format, const TakeReading& take) {
+  return split_json_text(text, name, [&](std::string_view json, std::size_t line) {
+    return line > 0 && json.size() > kRowBytesMax ? take(too_long(line)) : read_json(json, line, format, take);
+  });
 }
 
 // Removes a time in front of the `width` values of a message, as a file without a header has it.
@@ -152,12 +160,31 @@ SourceClock::Walk with_sensor_check(const SourceClock::Walk& walk, const std::ve
   };
 }
 
-Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::string_view name, const ReadingFormat& format,
-                                                const UseWalk& use) {
+std::vector<std::string_view> layout_rows(std::string_view text) {
   std::vector<std::string_view> first;
   for (RowCursor rows(text, true); first.size() < kLayoutRows && rows.next();)
     first.push_back(rows.row().substr(0, kRowBytesMax));
-  auto layout = find_layout(first, format);
+  return first;
+}
+
+// Files that were joined have several headers.
+void read_csv_columns(std::string_view text, const std::vector<std::string>& wanted,
+                      const std::function<void(const std::string&)>& take) {
+  std::optional<CsvLayout> layout = find_header_with_any(layout_rows(text), wanted);
+  if (!layout) return;
+  std::ranges::for_each(layout->columns, take);
+  RowCursor rows(text, true);
+  for (std::size_t row = 0; row < layout->first_row; ++row) (void)rows.next();
+  for (std::vector<std::string> cells; rows.next();) {
+    (void)split_cells(rows.row().substr(0, kRowBytesMax), layout->delimiter, cells);
+    if (const auto is_header = follow_header(cells, *layout); !is_header || *is_header)
+      std::ranges::for_each(is_header ? layout->columns : cells, take);
+  }
+}
+
+Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::string_view name, const ReadingFormat& format,
+                                                const UseWalk& use) {
+  auto layout = find_layout(layout_rows(text), format);
   if (!layout) return at_line(layout.error(), name, 0);
   RowCursor rows(text, true);
   for (std::size_t row = 0; row < layout->first_row; ++row) (void)rows.next();
@@ -184,9 +211,8 @@ Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::stri
   return names;
 }
 
-Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_view name, const ReadingFormat& format,
-                                            const UseWalk& use) {
-  std::string storage;
+// As UTF-8, which may be in `storage`.
+Result<std::string_view> decode_text(std::string_view bytes, std::string_view name, std::string& storage) {
   TIDELINE_TRY(std::string_view text, text_of(bytes, name, storage));
   // The end-of-file mark of DOS.
   if (text.ends_with('\x1a')) text.remove_suffix(1);
@@ -194,7 +220,19 @@ Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_
     storage = from_latin1(text);
     text = storage;
   }
-  if (RowCursor rows(text, false); !rows.next() || !looks_like_json(rows.row())) return parse_csv_text(text, name, format, use);
+  return text;
+}
+
+bool is_csv_text(std::string_view text) {
+  RowCursor rows(text, false);
+  return !rows.next() || !looks_like_json(rows.row());
+}
+
+Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_view name, const ReadingFormat& format,
+                                            const UseWalk& use) {
+  std::string storage;
+  TIDELINE_TRY(const std::string_view text, decode_text(bytes, name, storage));
+  if (is_csv_text(text)) return parse_csv_text(text, name, format, use);
   const auto walk = [&](const TakeReading& take) { return parse_json_text(text, name, format, take); };
   TIDELINE_CHECK_OK(use ? use(walk, format.fields) : walk([](const Reading&) { return false; }));
   return format.fields;
@@ -245,6 +283,25 @@ Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::str
 
 Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::string_view name, const ReadingFormat& format) {
   return parse_text(bytes, name, format, nullptr);
+}
+
+Result<std::set<std::string>> find_names(std::string_view bytes, const std::vector<std::string>& wanted) {
+  std::string storage;
+  TIDELINE_TRY(const std::string_view text, decode_text(bytes, "", storage));
+  std::set<std::string> found;
+  const auto take = [&](const std::string& name) {
+    for (const std::string& each : wanted)
+      if (is_same_name(each, name)) found.insert(each);
+  };
+  if (is_csv_text(text)) {
+    read_csv_columns(text, wanted, take);
+    return found;
+  }
+  TIDELINE_CHECK_OK(split_json_text(text, "", [&](std::string_view json, std::size_t line) {
+    if (line == 0 || json.size() <= kRowBytesMax) read_json_keys(json, take);
+    return true;
+  }));
+  return found;
 }
 
 void parse_message(std::string_view payload, const ReadingFormat& format, SourceClock& clock, const ReadingArrival& arrival,

@@ -18,8 +18,8 @@
 #include "core/series/reading_parser.h"
 #include "runtime/readings/broker_reader.h"
 #include "runtime/readings/command_reader.h"
-#include "runtime/readings/field_alias.h"
 #include "runtime/readings/field_topics.h"
+#include "runtime/readings/state_fallback.h"
 #include "runtime/readings/watched_feed.h"
 
 namespace tideline {

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "core/endpoints/reading_source.h"
+#include "core/series/reading_names.h"
 #include "core/series/reading_parser.h"
 #include "core/series/renamed_state.h"
 #include "models/load/input_template.h"
@@ -19,24 +20,24 @@ inline bool has_renamed_state(const series::ReadingSource& source, const InputTe
 
 // `format` with the field `state`, if the recording has only that. In CSV it must be the only column of numbers.
 inline series::ReadingFormat with_state_if_needed(std::string_view recording, const series::ReadingFormat& format) {
-  const auto has_field = [&](const series::ReadingFormat& tried) {
-    bool is_found = false;
-    (void)series::parse_readings(recording, "", tried, [&](const series::Reading& reading) {
-      is_found = reading.fault == series::ReadingFault::kNone || reading.fault == series::ReadingFault::kUnavailable;
-      return !is_found;
-    });
-    return is_found;
-  };
+  if (format.fields.size() != 1) return format;
+  const std::string& field = format.fields.front();
+  // The last key of a path stands for a nested field.
+  const auto names = series::find_names(recording, {"state", field, field.substr(field.rfind('.') + 1)});
+  if (!names || *names != std::set<std::string>{"state"}) return format;
   series::ReadingFormat state = format, numbers = format;
   state.fields = {"state"};
   numbers.fields.clear();
   numbers.width = 0;
   const auto columns = series::parse_field_names(recording, "", numbers);
-  if (format.fields.size() != 1 || !columns || columns->size() > 1) return format;
-  // A field that is named but always empty gives no readings either. JSON has no columns.
-  const bool is_named = columns->empty() ? recording.find('"' + format.fields.front() + "\":") != std::string_view::npos
-                                         : series::parse_field_names(recording, "", format).has_value();
-  return !is_named && !has_field(format) && has_field(state) ? state : format;
+  if (!columns || columns->size() > 1) return format;
+  // Otherwise the error should name the model's own field.
+  bool has_values = false;
+  (void)series::parse_readings(recording, "", state, [&](const series::Reading& reading) {
+    has_values = reading.fault == series::ReadingFault::kNone || reading.fault == series::ReadingFault::kUnavailable;
+    return !has_values;
+  });
+  return has_values ? state : format;
 }
 
 }  // namespace tideline
