@@ -146,6 +146,8 @@ class Recordings(Pump):
             with self.subTest(entry):
                 (self.folder / "key.jsonl").write_text(f'{{"state": 0, {entry}}}\n' * 40)
                 self.assertIn("is missing", self.tideline("run plug/model.onnx --input key.jsonl", exit_code=None).output)
+        (self.folder / "units.csv").write_text("voltage,current\n" + "230V,2A\n" * 40)
+        self.assertIn("no column 'plug_power'", self.tideline("run plug/model.onnx --input units.csv", exit_code=3).stderr)
         self.assertIn("no column 'plug_power'", self.tideline("run plug/model.onnx --input relay.csv", exit_code=3).stderr)
         self.tideline("train --anomaly history.csv --fields power --out plug")
         self.assertIn("no column 'power'", self.tideline("run plug/model.onnx --input states.csv", exit_code=3).stderr)

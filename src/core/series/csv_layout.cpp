@@ -370,6 +370,8 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
   for (std::size_t row = is_found ? plain->first_row : 1; row < rows.size(); ++row) stripped[row] = without_units(rows[row]);
   if (std::ranges::equal(stripped, rows)) return plain;
   Result<CsvLayout> with_units = find_plain_layout(std::vector<std::string_view>(stripped.begin(), stripped.end()), format);
+  // With their units the cells are no numbers, which hides the actual mistake.
+  if (!plain && !with_units) return with_units;
   return with_units && with_units->has_header ? with_units : plain;
 }
 
