@@ -92,8 +92,10 @@ class JobOnPhotos(Photos):
         self.assertIn("not to round 0", self.tideline("train job.yaml --out . --resume").stderr)
 
     def test_a_model_without_output_steps_still_returns_scores_with_an_exit(self):
-        output = onnx.load(self.folder / "model.onnx").graph.output[0].name
-        write_json(self.folder / "model.yaml", {"input": CONFIG["input"], "output": {"tensor": output}})
+        model = onnx.load(self.folder / "model.onnx")
+        model.graph.output.append(helper.make_tensor_value_info("row", 1, ["N", 2]))
+        onnx.save(model, self.folder / "model.onnx")
+        write_json(self.folder / "model.yaml", {"input": CONFIG["input"], "output": {"tensor": "y"}})
         self.write_job()
         self.tideline("train job.yaml --add-exit map")
         self.tideline("run trained/model.onnx --input photos/dusk/0.png -n 1 --warmup 0 --save-output saved")

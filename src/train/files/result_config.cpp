@@ -67,7 +67,10 @@ std::string output_of(const Job& job, const OwnConfig& own, const Graph& graph, 
   const std::vector<std::string> labels =
       labels_of_classes(job.classes, is_described ? own.labels : std::vector<std::string>(), trained.width);
   // Without names for the classes, a model with exits returns its scores.
-  if (!has_steps && labels.empty() && !trained.exits.empty()) return "";
+  if (!has_steps && labels.empty() && !trained.exits.empty()) {
+    const auto is_selected = [&](const ExitSection& exit) { return std::ranges::count(before->tensors, exit.output) > 0; };
+    return before && before->steps.empty() && std::ranges::none_of(trained.exits, is_selected) ? carried(own, "output") : "";
+  }
   std::string yaml = "output:\n";
   if (graph.outputs.size() > 1 + trained.exits.size()) yaml += fmt::format("  tensor: {}\n", quoted_yaml(name));
   if (has_steps) {
