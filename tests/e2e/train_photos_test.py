@@ -85,6 +85,11 @@ class JobOnPhotos(Photos):
         self.assertIn("model.yaml is not used", self.tideline("train job.yaml").stderr)
         self.assert_serves_labels("trained/model.onnx")
 
+    def test_validation_also_ignores_an_input_section_that_does_not_fit(self):
+        write_json(self.folder / "model.yaml", {**CONFIG, "input": {"size": [8, 8], "channels": "grey"}})
+        self.write_job(data={"train": "images:photos", "input": {"size": [8, 8], "mean": [0.4, 0.5, 0.4]}})
+        self.tideline("config validate job.yaml")
+
     def test_a_resumed_job_says_that_its_initial_weights_were_replaced(self):
         self.write_job(checkpoint={"folder": "kept"})
         self.assertNotIn("not to round 0", self.tideline("train job.yaml --out .").stderr)

@@ -136,9 +136,11 @@ Result<ModelJob> load_model_job(const std::string& path, const ModelJobOptions& 
 
 Result<Job> parse_model_job(std::string_view text, const std::string& path) {
   TIDELINE_TRY(const YamlNode root, parse_yaml(text, path));
-  TIDELINE_TRY(const OwnConfig own, read_own_config(beside_job(path, text_at(root, "model")), [](const std::string&) {}));
+  const std::string model = beside_job(path, text_at(root, "model"));
+  TIDELINE_TRY(const OwnConfig own, read_own_config(model, [](const std::string&) {}));
   TIDELINE_TRY(const YamlNode input, merged_input(value_at(root, "data"), value_at(own.yaml, "input"), own.file));
-  return parse_job(text, path, input.present() ? &input : nullptr);
+  const bool is_completed = input.present() && !fits_only_alone(parse_job(text, path), parse_job(text, path, &input), model);
+  return parse_job(text, path, is_completed ? &input : nullptr);
 }
 
 Result<std::string> read_whole_model(const std::string& path) {
