@@ -90,6 +90,17 @@ class JobOnPhotos(Photos):
         self.write_job(data={"train": "images:photos", "input": {"size": [8, 8], "mean": [0.4, 0.5, 0.4]}})
         self.tideline("config validate job.yaml")
 
+    def test_noise_that_training_did_not_apply_is_not_confirmed_for_the_new_weights(self):
+        noise = {"after": "map", "mechanism": "laplace", "epsilon": 1000, "clip": 100}
+        write_json(self.folder / "model.yaml", {**CONFIG, "noise": noise})
+        plan = "plan trained/model.onnx --input photos/day/0.png --profile-time 0.02s"
+        self.write_job(rate=0.01)
+        self.tideline("train job.yaml")
+        self.assertIn("is for other weights", self.tideline(plan, exit_code=3).stderr)
+        self.write_job(rate=0.01, noise=noise)
+        self.tideline("train job.yaml")
+        self.tideline(plan)
+
     def test_a_resumed_job_says_that_its_initial_weights_were_replaced(self):
         self.write_job(checkpoint={"folder": "kept"})
         self.assertNotIn("not to round 0", self.tideline("train job.yaml --out .").stderr)

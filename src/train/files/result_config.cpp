@@ -8,6 +8,7 @@
 
 #include "core/base/text.h"
 #include "models/hub/reference.h"
+#include "models/load/measured_weights.h"
 #include "models/model/logits.h"
 #include "train/job/job_data.h"
 
@@ -97,15 +98,24 @@ std::string gates_of(const OwnConfig& own) {
   return carried(own, "gates", paths);
 }
 
+// Names the weights for which the model's own YAML was written.
+std::string earlier_weights_line(const Job& job, const OwnConfig& own) {
+  if (std::string stated = carried(own, "model_sha256"); !stated.empty()) return stated;
+  const auto model = Model::load(job.model);
+  return measured_weights_line(model ? model->sha256() : Sha256());
+}
+
 }  // namespace
 
 std::string config_start(const Job& job, const OwnConfig& own, const Graph& graph, const DataSet& test, const Note& note) {
   const std::string yaml = "version: 1\n" + input_of(job, own, graph, test);
   if (job.noise) return yaml + fmt::format("noise: {}\n", write_noise_section(*job.noise));
-  if (own.settings.noise)
-    note(fmt::format("the result keeps the `noise` of {}, but was trained and tested without it: see `noise` in a job",
-                     printable(own.file, 400)));
-  return yaml + carried(own, "noise");
+  if (!own.settings.noise) return yaml + carried(own, "noise");
+  note(
+      fmt::format("the result keeps the `noise` of {}, but was trained and tested without it, so plans refuse it: train with "
+                  "`noise` in the job, or check it with `tideline evaluate` and update `model_sha256`",
+                  printable(own.file, 400)));
+  return yaml + carried(own, "noise") + earlier_weights_line(job, own);
 }
 
 Result<std::string> classifier_config(const Job& job, const OwnConfig& own, const Graph& graph, const DataSet& test,

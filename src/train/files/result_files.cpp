@@ -31,6 +31,8 @@ std::string with_measured_weights(const ResultFiles& files) {
   std::string yaml(files.config);
   const auto has_key = [&](const char* key) { return yaml.find(fmt::format("\n{}:", key)) != std::string::npos; };
   if (!has_key("accuracy") && !has_key("noise")) return yaml;
+  // Noise that was carried over names the weights for which it was chosen.
+  if (has_key("noise") && has_key("model_sha256")) return yaml;
   return without_measured_weights(yaml) + measured_weights_line(sha256(files.onnx));
 }
 
