@@ -350,8 +350,8 @@ nb::tuple make_plan(const std::string& model, const std::string& cluster, const 
     for (const auto& [name, value] : settings) set_option(spec, name, value);
     if (const Status read = spec.bad_values.status(); !read) return respelled(read.error(), kAtLibrary);
     const PlanQuery query{
-        table,  cluster, model, config, profiles, spec.choice.question, spec.choice.planner, spec.choice.keep_on_source,
-        sample, shapes};
+        table,  cluster, model,      config, profiles, spec.choice.question, spec.choice.planner, spec.choice.keep_on_source,
+        sample, shapes,  spec.source};
     return ask_plan(query, {.cancel = cancel});
   });
   nb::list others;

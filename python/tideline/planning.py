@@ -51,7 +51,7 @@ def plan(model: Path | None = None, *, cluster: Path | None = None, table: Path 
          shapes: Shapes | None = None, sample: Path | None = None, profiles: Path | Iterable[Path] = (),
          objective: Literal["latency", "energy", "period", "upload", "accuracy"] = "latency",
          limits: str | Iterable[str] = (), planner: str = "auto", tolerance: float | None = None,
-         keep_on_source: int | str | None = None, input: Path | None = None) -> Plan:
+         keep_on_source: int | str | None = None, input: Path | None = None, source: str | None = None) -> Plan:
     """Places a model on a cluster, or plans from a table of measured times. Contacts no node.
 
     `profiles` are FILE or NODE=FILE; without any, those that commands have kept beside `cluster` are used, or else the model is
@@ -68,7 +68,7 @@ def plan(model: Path | None = None, *, cluster: Path | None = None, table: Path 
     if table is not None and tolerance is not None:
         raise InvalidArgumentError("tolerance needs a model: a table states the accuracy loss of its own codecs")
     settings = settings_of({"objective": objective, "limits": limits, "planner": planner, "tolerance": tolerance,
-                            "keep_on_source": keep_on_source})
+                            "keep_on_source": keep_on_source, "source": source})
     best, others, verdict, changes, details, note = _native.plan(
         path_of("model", model), path_of("cluster", cluster), path_of("table", table), path_of("config", config),
         shapes_of(shapes), path_of("sample", sample), profile_files, settings)

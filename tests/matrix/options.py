@@ -28,7 +28,8 @@ from option_site import BOXES, CUT_BYTES, OFFSETS, PIXELS, SIZE, VIDEO_FRAMES, S
 
 COLUMNS = dict(zip(("run", "serve", "detector", "C++, Python", "watch", "Fleet"), ENTRIES, strict=True))
 # Flags of the command itself, which have the name of an option.
-OWN_FLAGS = {("rate", WATCH), ("profile-time", WATCH), ("timeout", DETECTOR), ("tolerance", WATCH), ("tolerance", FLEET)}
+OWN_FLAGS = {("rate", WATCH), ("profile-time", WATCH), ("timeout", DETECTOR), ("tolerance", WATCH), ("tolerance", FLEET),
+             ("source", FLEET)}
 RUN_OWN = ("--deadline", "--rate", "--tolerance")
 
 
@@ -92,6 +93,9 @@ RECIPES = [
     Recipe({"exit": "early", "tiles": "2x2"}, "exits", "tiled", computed_by="exit", effect=lambda seen: seen.sent, at=(FLEET,)),
     Recipe(THEN | {"tiles": "2x2"}, cluster="tiled", effect=lambda seen: second_results(seen) == ["beside"] * 4,
            at=(WATCH, FLEET)),
+    Recipe({"source": "server"}, effect=lambda seen: seen.requests["server"] and not seen.requests["gateway"],
+           at=(RUN, SERVE, DETECTOR, LIBRARY)),
+    Recipe({"source": "gateway"}, effect=cut_behind("a"), at=(WATCH,)),
     Recipe({"result-to": "server"}, effect=has_stored_results),
     Recipe({"result-to": "server", "tiles": "2x2"}, cluster="tiled", effect=has_stored_results),
     Recipe({"tiles": "2x2"}, cluster="storing", effect=has_stored_results, at=(WATCH, FLEET)),

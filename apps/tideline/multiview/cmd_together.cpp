@@ -94,7 +94,7 @@ Status check_mode_options(CLI::App& command, const TogetherArguments& arguments)
   };
   if (arguments.cluster.empty())
     return refuse({"--input", "--cameras", "--rate", "--recent", "--events", "--devices", "--plan", "--device-timeout",
-                   "--timeout", "--requests", "--verify", "--trust"},
+                   "--timeout", "--requests", "--verify", "--trust", "--source"},
                   "needs --cluster FILE");
   TIDELINE_CHECK_OK(refuse({"--data", "--svg"}, "belongs to the evaluation in this process: omit it, or omit --cluster"));
   return arguments.cameras.empty() ? refuse({"--recent"}, "is the maximum age of a camera frame, and needs --cameras") : Status();
@@ -144,7 +144,7 @@ void add_together_command(CLI::App& app, Context& context) {
       ->type_name("NAME,..");
   add_rate_option(command, arguments->rate, "Requests per second (default: 1 with --cameras, unlimited with --input)");
   command.add_option("--recent", arguments->recent, "Maximum age of a camera frame")->type_name("TIME")->capture_default_str();
-  add_task_options(command, arguments->task, {"--events"});
+  add_task_options(command, arguments->task, {"--source", "--events"});
   command
       .add_option("--devices", arguments->devices,
                   "Devices in the order of the model's inputs (default: all nodes of tier `device`)")

@@ -14,8 +14,8 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/wall_time.h"
+#include "options/task_options.h"
 #include "options/trust_option.h"
-#include "planning/choose/read_inputs.h"
 #include "planning/cluster/monthly_budget.h"
 #include "planning/plan/plan.h"
 #include "run/run_answers.h"
@@ -205,7 +205,9 @@ Result<Nanos> parse_nanos(const std::string& text) {
 }  // namespace
 
 Status run_group(Context& context, const TogetherArguments& arguments) {
-  TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.cluster));
+  const SourceQuery source{
+      .name = arguments.task.source, .plan = arguments.plan, .model = arguments.model, .config = arguments.config};
+  TIDELINE_TRY(const Cluster cluster, open_cluster(context, arguments.cluster, source));
   TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
   TIDELINE_CHECK_OK(check_group_outputs(cluster, arguments.task.events));
   TIDELINE_TRY(const Nanos timeout, parse_nanos(arguments.timeout));

@@ -7,6 +7,7 @@
 
 #include "core/base/quantities.h"
 #include "core/base/text.h"
+#include "model_options.h"
 #include "planning/task/rules.h"
 
 namespace tideline::app {
@@ -108,6 +109,12 @@ void add_rate_option(CLI::App& command, double& per_s, const std::string& help) 
     per_s = *rate;
   };
   command.add_option_function<std::string>("--rate", take, help)->type_name("RATE");
+}
+
+Result<Cluster> open_cluster(const Context& context, const std::string& path, const SourceQuery& source) {
+  TIDELINE_TRY(SourcedCluster sourced, read_with_source(path, source));
+  print_note(context, sourced.note);
+  return std::move(sourced.cluster);
 }
 
 }  // namespace tideline::app

@@ -9,6 +9,8 @@
 
 namespace tideline::app {
 
+struct Context;
+
 // Those of spec.entry, or only the named ones. check_task() reports the bad values that are no wrong command line.
 void add_task_options(CLI::App& command, TaskSpec& spec, std::initializer_list<std::string_view> only = {});
 
@@ -22,5 +24,8 @@ void add_rate_option(CLI::App& command, double& per_s, const std::string& help);
 
 // The parser's "--plan excludes --cuts" with the reason of its rule. Empty for any other message.
 std::string explained_exclusion(const std::string& message);
+
+// Reads the cluster file, chooses its source, and says where requests start.
+Result<Cluster> open_cluster(const Context& context, const std::string& path, const SourceQuery& source);
 
 }  // namespace tideline::app

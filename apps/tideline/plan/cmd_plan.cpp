@@ -77,7 +77,7 @@ void check_placement_options(const CLI::App& command, const Options& options) {
 
 Result<Cluster> cluster_to_plan(const Context& context, const Options& options) {
   const bool has_two = options.machines.is_given();
-  if (!has_two && !options.cluster.empty()) return read_cluster(options.cluster);
+  if (!has_two && !options.cluster.empty()) return open_cluster(context, options.cluster, source_query_of(options));
   if (!has_two) print_note(context, "no --cluster given: planning for this machine alone");
   Cluster assumed = has_two ? options.machines.cluster() : this_machine();
   for (Node& node : assumed.nodes) {
@@ -94,6 +94,11 @@ Status print_notes(const Context& context, const Options& options, const PlanAns
   for (const std::string& note : answer.inputs.notes) fmt::print(stderr, "note: {}\n", note);
   TIDELINE_TRY(const Routes routes, routes_of(answer.cluster));
   for (const std::string& note : notes_on(answer.cluster, routes)) fmt::print(stderr, "note: {}\n", note);
+  if (const std::size_t gateways = count_gateways(answer.cluster); gateways > 1)
+    print_note(context,
+               fmt::format("this verdict is for '{}' alone, but {} nodes of its tier share a server; `tideline fleet plan` "
+                           "plans for their combined load",
+                           answer.cluster.nodes[static_cast<std::size_t>(answer.cluster.source)].name, gateways));
   if (is_prose(context) && !options.choice.max_loss && !options.inputs.model.input.empty() && !has_goals(options) &&
       answer.cluster.nodes.size() > 1 && answer.profile().blocks.front().name == to_string(InputStep::kDecode))
     print_note(context, "with a video as --input, --max-loss 3% also tries int8, JPEG, H.264 and a bottleneck");
@@ -292,6 +297,7 @@ void add_plan_command(CLI::App& app, Context& context) {
     for (const std::string flag : {"--server", "--dealer", "--public-out", "--weights-out"})
       if (!options->is_private && command->get_option(flag)->count() > 0)
         return Error{ErrorCode::kInvalidArgument, flag + " needs --private"};
+    if (!options->source.empty() && options->cluster.empty()) CLI::refuse("--source", "needs --cluster FILE");
     TIDELINE_CHECK_OK(fetch_model(context, options->inputs.model.model));
     if (options->is_private) return plan_privately(context, *privately, *options);
     return plan(context, *command, *options);

@@ -79,8 +79,8 @@ std::vector<double> factors_of(const std::string& text) {
   return factors;
 }
 
-Result<Cluster> cluster_of(const SweepOptions& options) {
-  if (!options.cluster.empty()) return read_cluster(options.cluster);
+Result<Cluster> cluster_of(const Context& context, const SweepOptions& options) {
+  if (!options.cluster.empty()) return open_cluster(context, options.cluster, source_query_of(options));
   Cluster cluster;
   for (const auto& [name, slowdown] : kPaperDevices)
     cluster.nodes.push_back({.name = name, .threads = options.inputs.model.threads, .slowdown = slowdown});
@@ -176,7 +176,7 @@ Status print_variation(const Context& context, const SweepOptions& options, cons
 }
 
 Status sweep_model(const Context& context, const SweepOptions& options, PlanChoice choice, VaryOptions vary) {
-  TIDELINE_TRY(Cluster idle, cluster_of(options));
+  TIDELINE_TRY(Cluster idle, cluster_of(context, options));
   TIDELINE_TRY(vary.range, range_of(options, names_of(idle)));
   TIDELINE_TRY(choice.loads, loads_of(context, options.question, idle));
   PlanInputArguments arguments = options.inputs;
@@ -225,6 +225,7 @@ Status sweep(const Context& context, const SweepOptions& options) {
   const bool is_table = !options.table.empty();
   const bool has_model = !options.inputs.model.model.empty() || !options.inputs.profiles.empty() || !options.cluster.empty() ||
                          !options.slowdown.empty();
+  if (!options.source.empty() && options.cluster.empty()) CLI::refuse("--source", "needs --cluster FILE");
   if (is_table && has_model) CLI::refuse("--table", "sweep either a MODEL or a --table, not both");
   if (is_table && !options.choice.result_to.empty())
     CLI::refuse("--result-to", "needs a MODEL: a table has its result_bytes, which may be 0");
@@ -266,7 +267,8 @@ void add_sweep_command(CLI::App& app, Context& context) {
                    "Override the size of the input that is sent when everything is offloaded")
       ->type_name("SIZE");
   options->entry = kAtPlan;
-  add_task_options(*command, *options, {"--profile", "--measure-here", "--profile-out", "--profile-time", "--result-to"});
+  add_task_options(*command, *options,
+                   {"--profile", "--measure-here", "--profile-out", "--profile-time", "--source", "--result-to"});
   command->add_option("--table", options->table, "Sweep a table of measured times instead (docs/internals/formats/table.md)")
       ->type_name("FILE");
   command->add_option("--planner", options->planner, "One of " + planner_names())->type_name("NAME");

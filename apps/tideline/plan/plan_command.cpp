@@ -10,6 +10,7 @@
 
 #include "core/base/address_parts.h"
 #include "core/platform/command_folder.h"
+#include "planning/choose/source_node.h"
 #include "planning/plan/program.h"
 
 namespace tideline::app {
@@ -101,6 +102,9 @@ void print_run_command(const Context& context, const CLI::App& command, const Pl
   if (std::ranges::count(answer.plan.codecs, "video") > 0) return;
   RunCommandLine line(command);
   line.repeat({"--config", "--input", "--shape", "--cut-width", "--cluster", "--trust"});
+  // The command must mean the same on another host, and without the privacy settings that its cuts replace.
+  if (line.has("--source") || count_gateways(answer.cluster) > 1)
+    line.add("--source", answer.cluster.nodes[static_cast<std::size_t>(answer.cluster.source)].name);
   const bool lacks_cluster = line.has("--bandwidth");
   if (lacks_cluster) line.add("--cluster", "cluster.yaml");
   if (lacks_cluster || line.has("--cluster")) {

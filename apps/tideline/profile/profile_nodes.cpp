@@ -14,7 +14,7 @@
 #include "options/trust_option.h"
 #include "planning/choose/choose.h"
 #include "planning/choose/profile_file.h"
-#include "planning/choose/read_inputs.h"
+#include "planning/choose/source_node.h"
 #include "planning/profile/profile.h"
 
 namespace tideline::app {
@@ -49,7 +49,11 @@ Result<SourcePolicy> sample_policy_of(const std::string& keep_on_source, const C
 }  // namespace
 
 Status profile_nodes(Context& context, const ProfileNodesArguments& arguments) {
-  TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.cluster));
+  // Here the source matters only to a privacy setting.
+  TIDELINE_TRY(const SourcedCluster sourced,
+               read_with_source(arguments.cluster, {.name = arguments.source, .keeps_first_node = true}));
+  const Cluster& cluster = sourced.cluster;
+  if (!arguments.keep_on_source.empty()) print_note(context, sourced.note);
   TIDELINE_TRY(const std::vector<std::size_t> nodes, nodes_of(cluster, arguments.nodes));
   TIDELINE_TRY(LoadedModel loaded, load_model(arguments.model, StepBar(context).control()));
   TIDELINE_CHECK_OK(load_variants(loaded, arguments.model, 0, StepBar(context).control()));

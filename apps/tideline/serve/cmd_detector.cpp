@@ -17,7 +17,6 @@
 #include "options/metrics_option.h"
 #include "options/task_options.h"
 #include "options/trust_option.h"
-#include "planning/choose/read_inputs.h"
 #include "planning/cluster/monthly_budget.h"
 
 namespace tideline::app {
@@ -72,8 +71,8 @@ Result<frigate::ServiceOptions> detector_options(const DetectorArguments& argume
     return detector_usage("--timeout must be above 0 and at most 1h");
   // The cluster is deployed in the background, where a mistake in its file would look like an outage.
   if (!arguments.task.cluster.empty()) {
-    TIDELINE_TRY(const Cluster cluster, read_cluster(arguments.task.cluster));
-    TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
+    TIDELINE_TRY(const SourcedCluster sourced, read_with_source(arguments.task.cluster, {.name = arguments.task.source}));
+    TIDELINE_CHECK_OK(check_no_monthly_budget(sourced.cluster));
   }
   TIDELINE_TRY(options.folder, detector_folder(arguments));
   if (arguments.model.empty()) return options;

@@ -21,7 +21,6 @@
 #include "options/model_options.h"
 #include "options/task_options.h"
 #include "options/trust_option.h"
-#include "planning/choose/read_inputs.h"
 #include "planning/cluster/monthly_budget.h"
 #include "planning/task/rules.h"
 #include "run/run_answers.h"
@@ -69,8 +68,8 @@ Status place_served_models(const ServeArguments& arguments, const Context& conte
   }
   if (arguments.threads) return refused("--threads is for models in this process: with --cluster, set it on the nodes");
   if (task.cluster == "-") return refused("--cluster must be a file: it is read for each model");
-  TIDELINE_TRY(const Cluster cluster, read_cluster(task.cluster));
-  TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
+  TIDELINE_TRY(const SourcedCluster sourced, read_with_source(task.cluster, {.name = task.source}));
+  TIDELINE_CHECK_OK(check_no_monthly_budget(sourced.cluster));
   options.queue.running = static_cast<std::size_t>(arguments.workers.value_or(kServeClusterWorkers));
   return {};
 }

@@ -159,11 +159,12 @@ Result<PlanTiling> tiling_by(const TilesArguments& arguments, const std::optiona
 }
 
 Status run_on_nodes(Context& context, TilesArguments arguments, const std::optional<TileGrid>& grid) {
+  const bool has_sources = !arguments.shared.sources.empty();
+  arguments.run.has_own_sources = has_sources;
   TIDELINE_TRY(RunSession session, RunSession::open(context, arguments.run, kTilesRequests));
   RunSettings& settings = session.settings;
   const Cluster& cluster = session.task->cluster;
   const LoadedModel& loaded = session.task->loaded;
-  const bool has_sources = !arguments.shared.sources.empty();
   if (has_sources) {
     TIDELINE_TRY(arguments.nodes, shared_tile_nodes(arguments.shared, cluster, arguments.nodes));
   }
@@ -264,6 +265,7 @@ void refuse_sources_conflicts(CLI::App& command, const TilesArguments& arguments
       if (is_given(name)) CLI::refuse(name, "needs --sources");
     return;
   }
+  if (is_given("--source")) CLI::refuse("--source", "cannot be used with --sources");
   if (arguments.shared.sources.empty()) CLI::refuse("--sources", "names no node");
   if (arguments.run.cluster.empty()) CLI::refuse("--sources", "needs a run on nodes: add --cluster FILE");
   if (arguments.strips) CLI::refuse("--strips", "cannot be used with --sources: only tiles can be stolen");
@@ -328,7 +330,8 @@ void add_tiles_command(CLI::App& app, Context& context) {
   add_trust_option(command, context);
   add_log_level_option(command);
   on_run(command, context, [&context, &command, arguments]() -> Status {
-    for (const char* name : {"--rate", "--camera-timeout", "--duration", "--drop", "--save-output", "--events", "--trust"})
+    for (const char* name :
+         {"--rate", "--camera-timeout", "--duration", "--drop", "--save-output", "--events", "--trust", "--source"})
       if (arguments->run.cluster.empty() && command.get_option(name)->count() > 0)
         CLI::refuse(name, "needs a run on nodes: add --cluster FILE");
     refuse_neuron_conflicts(command, *arguments);

@@ -295,7 +295,11 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const 
   leakage_file = absolute_path_of(leakage_file);
   site.task.cluster = absolute_path_of(site.task.cluster);
   if (!site.task.cluster.empty()) {
-    TIDELINE_TRY(const Cluster cluster, load_cluster(site.task.cluster));
+    SourceQuery query = source_query_of(site.task);
+    query.model = arguments.model;
+    query.config = arguments.config;
+    TIDELINE_TRY(const SourcedCluster sourced, read_with_source(site.task.cluster, query));
+    const Cluster& cluster = sourced.cluster;
     const Node& source = cluster.nodes[static_cast<std::size_t>(cluster.source)];
     if (source.tier == Tier::kDevice)
       TIDELINE_CHECK_OK(check_task(site.task, known | Features{Feature::kEvents, Feature::kDeviceSource}));
@@ -484,6 +488,9 @@ Status start_new_site(Context& context, const WatchArguments& arguments) {
   if (arguments.pauses) CLI::refuse("--pause", "it needs the --site of an existing site");
   TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
   for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));
+  if (site.task.cluster.empty() && !site.task.source.empty())
+    return Error{ErrorCode::kInvalidArgument, "--source needs --cluster"};
+  if (!site.task.cluster.empty()) print_note(context, fmt::format("requests start at '{}'", site.node));
   if (site.task.cluster.empty() && context.credentials) return Error{ErrorCode::kInvalidArgument, "--trust needs --cluster"};
   TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
   TIDELINE_CHECK_OK(set_second_model(context, site));

@@ -8,7 +8,6 @@
 #include "models/hub/resolve.h"
 #include "planning/choose/ask_loaded_plan.h"
 #include "planning/choose/plan_inputs.h"
-#include "planning/choose/read_inputs.h"
 
 namespace tideline {
 
@@ -18,7 +17,7 @@ Result<PlanReply> ask_plan(const PlanQuery& query, const Control& control) {
   if (query.model.empty() || query.cluster.empty() || !query.table.empty()) return ask_plan_of_files(query, control);
   PlanQuery resolved = query;
   TIDELINE_CHECK_OK(hub::resolve_in_place(resolved.model, control));
-  TIDELINE_TRY(Cluster cluster, read_cluster(query.cluster));
+  TIDELINE_TRY(Cluster cluster, cluster_of_query(resolved));
   ModelArguments named{.model = resolved.model, .config = query.config, .shapes = query.shapes, .input = query.sample};
   named.known_chains = known_chains(cluster, query.profiles, "");
   // Profiles record the sizes that they were measured with. Standard input can be read only once.

@@ -15,7 +15,6 @@
 #include "models/load/real_inputs.h"
 #include "models/model/subnormal_weights.h"
 #include "models/model/weight_file.h"
-#include "planning/choose/read_inputs.h"
 #include "planning/cluster/monthly_budget.h"
 #include "planning/task/options.h"
 #include "runtime/adapt/controller.h"
@@ -68,6 +67,16 @@ Status settle_config(TaskSpec& spec, const TaskCaller& caller) {
   if (has_noise || sends_inputs) return has_noise;
   caller.note(has_noise.error().message);
   return {};
+}
+
+Result<Cluster> cluster_with_source(ClusterFile file, const TaskSpec& spec, const TaskCaller& caller) {
+  if (spec.cluster.empty()) return Cluster();
+  // Emulated nodes are all on this host, whatever their addresses.
+  if (spec.profile_source == ProfileSource::kEmulation) file.sets_source = true;
+  TIDELINE_TRY(SourcedCluster sourced, choose_source(std::move(file), source_query_of(spec)));
+  // A library's notes are warnings. Its route shows the source.
+  if (spec.entry == kAtLibrary ? sourced.is_doubtful : !spec.has_own_sources) caller.note(sourced.note);
+  return std::move(sourced.cluster);
 }
 
 // Has the model cut as the given profiles or plan have it, or else as commands cut it.
@@ -131,10 +140,11 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   TIDELINE_CHECK_OK(check_frozen_costs());
   TIDELINE_CHECK_OK(check_task(spec, known));
   if (spec.switch_interval) TIDELINE_CHECK_OK(adapt::check_switch_interval(*spec.switch_interval));
-  TIDELINE_TRY(Cluster cluster, spec.cluster.empty() ? Result<Cluster>(Cluster()) : read_cluster(spec.cluster));
-  TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
+  TIDELINE_TRY(ClusterFile file, spec.cluster.empty() ? Result<ClusterFile>(ClusterFile()) : read_cluster_file(spec.cluster));
+  TIDELINE_CHECK_OK(check_no_monthly_budget(file.cluster));
   for (std::string* name : {&spec.inputs.model.model, &spec.then.model})
     TIDELINE_CHECK_OK(hub::resolve_in_place(*name, caller.control));
+  TIDELINE_TRY(Cluster cluster, cluster_with_source(std::move(file), spec, caller));
   TIDELINE_CHECK_OK(spec.is_private ? check_private_task(spec, cluster, known, caller)
                                     : check_single_view(spec.inputs.model.model));
   TIDELINE_CHECK_OK(settle_config(spec, caller));

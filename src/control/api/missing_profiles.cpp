@@ -26,11 +26,7 @@ bool would_inherit(const ProfileCache& cache) {
   return inherited && inherited->has_other_weights;
 }
 
-}  // namespace
-
-FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine) {
-  // Nothing can be kept beside standard input.
-  if (spec.cluster.empty() || spec.cluster == "-" || spec.profile_source == ProfileSource::kThisHost) return {};
+FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine) {
   const bool is_local = spec.profile_source == ProfileSource::kEmulation;
   // A service starts without a node that denies it.
   const bool needs_all = !spec.takes_requests();
@@ -84,6 +80,33 @@ FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std:
   };
 }
 
+// Other gateways get neither the model nor its sample, and may be off. Nothing runs there, so any profile can stand for theirs.
+FindProfiles on_reached_nodes(FindProfiles find) {
+  return
+      [find = std::move(find)](const Cluster& cluster, const std::vector<std::size_t>& nodes, const PlanInputArguments& arguments,
+                               const LoadedModel& loaded, const Control& control) -> Result<std::vector<std::string>> {
+        const std::vector<bool> reached = reached_from_source(cluster);
+        std::vector<std::size_t> asked = nodes;
+        std::erase_if(asked, [&](std::size_t node) { return !reached[node]; });
+        if (asked.empty()) return std::vector<std::string>(nodes.size());
+        TIDELINE_TRY(const std::vector<std::string> found, find(cluster, asked, arguments, loaded, control));
+        std::vector<std::string> files(nodes.size(), found.front());
+        for (std::size_t i = 0, next = 0; i < nodes.size(); ++i)
+          if (reached[nodes[i]]) files[i] = found[next++];
+        return files;
+      };
+}
+
+}  // namespace
+
+FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine) {
+  // Nothing can be kept beside standard input.
+  if (spec.cluster.empty() || spec.cluster == "-" || spec.profile_source == ProfileSource::kThisHost) return {};
+  FindProfiles find = node_profile_finder(caller, spec, refine);
+  if (spec.has_own_sources || spec.profile_source == ProfileSource::kEmulation) return find;
+  return on_reached_nodes(std::move(find));
+}
+
 bool has_kept_profiles(const std::string& cluster_file) {
   return !cluster_file.empty() && is_folder(profiles_folder(cluster_file));
 }
@@ -91,14 +114,20 @@ bool has_kept_profiles(const std::string& cluster_file) {
 std::vector<std::string> kept_profiles(const TaskSpec& spec, const Cluster& cluster, const LoadedModel& loaded) {
   const PlanChoice& choice = spec.choice;
   const std::vector<std::string>& codecs = choice.question.tolerance && !choice.is_given() ? measured_codecs() : choice.codecs;
-  std::vector<std::string> profiles;
-  for (const Node& node : cluster.nodes) {
+  const auto entry_of = [&](const Node& node) {
     const ProfileCache cache(profiles_folder(spec.cluster), loaded,
                              spec.profile_source == ProfileSource::kEmulation ? "" : node.name, codecs);
     auto entry = node.profile.empty() ? cache.find("") : ProfileCache::Entry{.file = node.profile};
     if (!entry) entry = cache.derive("");
+    return entry;
+  };
+  const std::vector<bool> reached = reached_from_source(cluster);
+  std::vector<std::string> profiles;
+  for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
+    auto entry = entry_of(cluster.nodes[node]);
+    if (!entry && !reached[node]) entry = entry_of(cluster.nodes[static_cast<std::size_t>(cluster.source)]);
     if (!entry) return {};
-    profiles.push_back(node.name + "=" + entry->file);
+    profiles.push_back(cluster.nodes[node].name + "=" + entry->file);
   }
   return profiles;
 }

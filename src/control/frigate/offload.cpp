@@ -42,7 +42,7 @@ Status Offload::try_cluster(const CancelToken& stop) {
     const Error changed{ErrorCode::kNotFound, "the model's files have changed since it was loaded"};
     if (!is_unchanged_()) return changed;
     // Profiling this host in their place would take the processor from the local runs at every attempt.
-    TIDELINE_CHECK_OK(reach_all_nodes(task_.cluster, credentials_, stop));
+    TIDELINE_CHECK_OK(reach_all_nodes(task_, credentials_, stop));
     TIDELINE_TRY(Deployment opened, open_deployment(task_, caller));
     if (!is_unchanged_()) return changed;
     for (const std::string& note : opened.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", name_, note));

@@ -2,18 +2,18 @@
 
 #include "net/client/client.h"
 #include "net/transport/tls.h"
-#include "planning/choose/read_inputs.h"
 
 namespace tideline {
 
-Status reach_all_nodes(const std::string& cluster_file, const std::shared_ptr<trust::Credentials>& credentials,
-                       const CancelToken& cancel) {
+Status reach_all_nodes(const TaskSpec& task, const std::shared_ptr<trust::Credentials>& credentials, const CancelToken& cancel) {
   constexpr std::chrono::seconds kNodeTimeout{3};
-  TIDELINE_TRY(const Cluster cluster, read_cluster(cluster_file));
+  TIDELINE_TRY(const SourcedCluster sourced, read_with_source(task.cluster, source_query_of(task)));
+  const Cluster& cluster = sourced.cluster;
+  const std::vector<bool> reached = reached_from_source(cluster);
   const auto transport = make_node_transport(credentials);
   ClusterClient client(*transport, cluster, kNodeTimeout);
   for (std::size_t node = 0; node < cluster.nodes.size() && !cancel.cancelled(); ++node) {
-    if (client.peer(node, {deadline_in(kNodeTimeout), cancel})) continue;
+    if (!reached[node] || client.peer(node, {deadline_in(kNodeTimeout), cancel})) continue;
     // It may be reachable through other nodes only.
     if (const auto status = client.status(node, deadline_in(kNodeTimeout)); !status) return status.error();
   }

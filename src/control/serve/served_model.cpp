@@ -109,7 +109,7 @@ ServedModel::ServedModel(const RepositoryEntry& entry, const ServeOptions& optio
       options_(options),
       queue_(options.queue),
       slot_(fmt::format("model '{}' version {}", printable(name_), number_)),
-      nodes_([&options](const CancelToken& stop) { return reach_all_nodes(options.task.cluster, options.credentials, stop); }) {}
+      nodes_([&options](const CancelToken& stop) { return reach_all_nodes(options.task, options.credentials, stop); }) {}
 
 Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const std::string& model, const std::string& config,
                                                          const std::string& sample, const Control& control) const {

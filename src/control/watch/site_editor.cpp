@@ -41,6 +41,26 @@ std::set<std::string> used_models(const FleetText& text) {
   return names;
 }
 
+// A cluster file may serve several sites, so the tasks show which node is this one's.
+Result<std::string> source_node_of(const StoredSite& stored, const Site& site) {
+  const Cluster& cluster = stored.fleet.cluster;
+  std::set<std::size_t> used;
+  for (const fleet::FleetTask& task : stored.fleet.tasks)
+    for (const fleet::FleetSource& source : task.sources)
+      if (!task.frames.is_on_node()) used.insert(source.node);
+  auto node = static_cast<std::size_t>(cluster.source);
+  if (stored.settings.own_node.empty() && used.size() == 1) node = *used.begin();
+  if (stored.settings.own_node.empty() && stored.fleet.tasks.empty() && !stored.fleet.is_local) {
+    TIDELINE_TRY(const SourcedCluster sourced, read_with_source(stored.fleet.cluster_file, source_query_of(site.task)));
+    return sourced.cluster.nodes[static_cast<std::size_t>(sourced.cluster.source)].name;
+  }
+  const std::string& name = cluster.nodes[node].name;
+  if (site.task.source.empty() || site.task.source == name) return name;
+  return Error{
+      ErrorCode::kInvalidArgument,
+      fmt::format("--source: this site's requests start at '{}'; to move a task, change its `source` in fleet.yaml", name)};
+}
+
 class SiteEditor {
  public:
   SiteEditor(site::FolderEdit& edit, const StoredSite& stored, Site site)
@@ -49,11 +69,10 @@ class SiteEditor {
         site_(std::move(site)),
         settings_(stored.settings),
         text_(stored.text, path_in(stored.folder, site::kFleetFile)),
-        imported_{stored.folder} {
-    site_.node = stored.fleet.cluster.nodes[static_cast<std::size_t>(stored.fleet.cluster.source)].name;
-  }
+        imported_{stored.folder} {}
 
   Result<EditedSite> apply() {
+    TIDELINE_TRY(site_.node, source_node_of(stored_, site_));
     TIDELINE_CHECK_OK(restore_wanted_rates());
     TIDELINE_CHECK_OK(put_models());
     TIDELINE_CHECK_OK(put_machines());

@@ -3,6 +3,7 @@
 #include "planning/choose/ask_loaded_plan.h"
 #include "planning/choose/choose.h"
 #include "planning/choose/read_inputs.h"
+#include "planning/choose/source_node.h"
 
 namespace tideline {
 namespace {
@@ -39,16 +40,25 @@ Result<PlanAnswer> answer_of(const PlanQuery& query, const Control& control) {
         query.question.objective != Objective::kLatency || query.question.limits.any() || !query.keep_on_source.empty();
     return choose_plan(choice, table, control.cancel);
   }
-  TIDELINE_TRY(Cluster cluster, read_cluster(query.cluster));
+  TIDELINE_TRY(Cluster cluster, cluster_of_query(query));
   const PlanInputArguments arguments{.model = {.model = query.model, .config = query.config}, .profiles = query.profiles};
   return choose_plan(choice, arguments, nullptr, cluster, control);
 }
 
 }  // namespace
 
+Result<Cluster> cluster_of_query(const PlanQuery& query) {
+  const bool keeps_input = query.keep_on_source.find_first_not_of('0') != std::string::npos ||
+                           query.question.keep_on_source.value_or(0) > 0 || query.question.limits.leakage.value_or(1) < 1;
+  const SourceQuery source{.name = query.source, .keeps_first_node = keeps_input, .model = query.model, .config = query.config};
+  TIDELINE_TRY(SourcedCluster sourced, read_with_source(query.cluster, source));
+  return std::move(sourced.cluster);
+}
+
 Result<PlanReply> ask_plan_of_files(const PlanQuery& query, const Control& control) {
   if (query.table.empty() == query.cluster.empty())
     return Error{ErrorCode::kInvalidArgument, "[plan] give either a table or a cluster"};
+  if (query.cluster.empty() && !query.source.empty()) return Error{ErrorCode::kInvalidArgument, "[plan] source needs a cluster"};
   TIDELINE_TRY(const PlanAnswer answer, answer_of(query, control));
   return plan_reply_of(answer);
 }

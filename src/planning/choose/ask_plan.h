@@ -26,6 +26,7 @@ struct PlanQuery {
   std::string keep_on_source = {};       // as --keep-on-source: "input", a layer's name or a number of blocks
   std::string sample = {};               // as --input; empty: synthetic
   std::vector<std::string> shapes = {};  // as --shape
+  std::string source = {};               // as --source
 };
 
 struct PlannedWay {

@@ -18,6 +18,8 @@
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/source.h"
+#include "planning/cluster/cluster_file.h"
 #include "planning/cluster/monthly_budget.h"
 
 namespace tideline {
@@ -277,7 +279,9 @@ bool is_chain(const Cluster& cluster) {
   return true;
 }
 
-Result<Cluster> parse_cluster(std::string_view yaml, std::string_view name) {
+namespace {
+
+Result<ClusterFile> parse_cluster_file(std::string_view yaml, std::string_view name) {
   TIDELINE_TRY(const YamlNode root, parse_first_yaml(yaml, name));
   TIDELINE_TRY(YamlMap map, root.map());
   const YamlNode version = map.optional("version");
@@ -316,18 +320,36 @@ Result<Cluster> parse_cluster(std::string_view yaml, std::string_view name) {
   take(cluster.result_to, result_to.text_or("source"), errors);
   if (cluster.result_to != "source" && cluster.result_to != "nowhere") errors.add(read_node_reference(result_to, cluster.nodes));
   TIDELINE_CHECK_OK(errors.status());
-  return cluster;
+  return ClusterFile{.cluster = std::move(cluster), .sets_source = is_version_1 || source.present()};
 }
 
-Result<Cluster> load_cluster(const std::string& path) {
-  TIDELINE_TRY(const std::string text, read_file(path, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(Cluster cluster, parse_cluster(text, path));
+void locate_profiles(const std::string& path, Cluster& cluster) {
   for (Node& node : cluster.nodes) {
     const std::filesystem::path profile(node.profile);
     if (!node.profile.empty() && profile.is_relative())
       node.profile = (std::filesystem::path(path).parent_path() / profile).string();
   }
+}
+
+}  // namespace
+
+Result<Cluster> parse_cluster(std::string_view yaml, std::string_view name) {
+  TIDELINE_TRY(ClusterFile file, parse_cluster_file(yaml, name));
+  return std::move(file.cluster);
+}
+
+Result<Cluster> load_cluster(const std::string& path) {
+  TIDELINE_TRY(const std::string text, read_file(path, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(Cluster cluster, parse_cluster(text, path));
+  locate_profiles(path, cluster);
   return cluster;
+}
+
+Result<ClusterFile> read_cluster_file(const std::string& path) {
+  TIDELINE_TRY(const std::string text, read_source(path, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(ClusterFile file, parse_cluster_file(text, source_name(path)));
+  locate_profiles(path, file.cluster);
+  return file;
 }
 
 }  // namespace tideline

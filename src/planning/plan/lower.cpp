@@ -74,8 +74,8 @@ class Lowering {
   Status start(const std::string& name) {
     TIDELINE_TRY(const NodeId node, find_node(cluster_, name));
     if (node != cluster_.source)
-      return wrong(fmt::format("its route begins at '{}', but requests begin at the source, '{}'", printable(name),
-                               cluster_.nodes[std::size_t(cluster_.source)].name));
+      return wrong(fmt::format("its route begins at '{}', but requests begin at the source, '{}': plan again, or change --source",
+                               printable(name), cluster_.nodes[std::size_t(cluster_.source)].name));
     stack_.push_back({node, 0});
     program_.stages.push_back({.id = 0, .node = name});
     return {};

@@ -199,6 +199,9 @@ Rows placement_rows() {
       {"--exit", kButDetector | kAtPlan | kAtWatch | kTask, kWord, "NAME",
        "Stop at this early exit of model.yaml (an output name)",
        [](Spec spec, Text text) { return store(spec.choice.exit, text); }, kExit},
+      {"--source", kSingle | kAtPlan | kAtTiles | kAtWatch, kWord, "NODE",
+       "The node where requests start (default: `source` of the cluster file, else this host's gateway, else the first node)",
+       [](Spec spec, Text text) { return store(spec.source, text); }, kNone, kCluster, kPrivateSafe},
       {"--result-to", kAtRun | kAtPlan, kWord, "NODE|source|nowhere",
        "Where to deliver the result: source, nowhere (only an acknowledgement returns) or a node, which stores it (tideline node "
        "--results DIR); default: as in the cluster file, else source",

@@ -29,6 +29,15 @@ Features features_of(const TaskSpec& spec) {
   return features.set(kMixedSources, spec.is_shared);
 }
 
+SourceQuery source_query_of(const TaskSpec& spec) {
+  const bool keeps_input = spec.is_private || spec.keeps_blocks() || features_of(spec).has(Feature::kLeakageLimit);
+  return {.name = spec.source,
+          .keeps_first_node = keeps_input || spec.has_own_sources,
+          .plan = spec.choice.plan,
+          .model = spec.inputs.model.model,
+          .config = spec.inputs.model.config};
+}
+
 Status check_task(const TaskSpec& spec, Features known) {
   const Features features = features_of(spec) | known;
   ErrorList errors = spec.bad_values;

@@ -10,6 +10,7 @@
 #include "core/base/error_list.h"
 #include "core/endpoints/crop_rule.h"
 #include "planning/choose/choose.h"
+#include "planning/choose/source_node.h"
 #include "planning/task/features.h"
 
 namespace tideline {
@@ -42,6 +43,8 @@ struct TaskSpec {
   EntryPoint entry = kAtRun;
   PlanInputArguments inputs = {};  // the model, its input, and profiles
   std::string cluster = {};        // empty: this process
+  std::string source = {};         // a node of the cluster; empty: as choose_source() decides
+  bool has_own_sources = false;    // the caller starts requests at several nodes
   PlanChoice choice = {};
   ProfileSource profile_source = ProfileSource::kNode;
   std::optional<EngineOptions> engine = {};  // without a cluster; nothing: the threads of `inputs.model`
@@ -85,6 +88,7 @@ struct TaskSpec {
 };
 
 Features features_of(const TaskSpec& spec);
+SourceQuery source_query_of(const TaskSpec& spec);
 
 // All bad values, options that lack another one, and conflicts. `known`: what is known beside the options.
 Status check_task(const TaskSpec& spec, Features known = {});
