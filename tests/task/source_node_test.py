@@ -53,6 +53,13 @@ class SourceNode(Case):
         self.assertRegex(done.stdout, "tideline run .* --source gw2")
         self.assertNotIn("fleet plan", self.plan("--source server").stderr)
 
+    def test_a_cut_means_the_same_on_each_gateway(self):
+        self.write_cluster()
+        for name in "gw1", "gw2", "gw3":
+            self.plan(f"--source {name} --cuts a --plan-out m.plan")
+            parts = json.loads((self.folder / "m.plan").read_text())["segments"]
+            self.assertEqual([part["node"] for part in parts], [name, "server"])
+
     def test_a_wrong_source_is_refused_at_the_start(self):
         self.write_cluster(gw1="127.0.0.1:1", gw3="127.0.0.1:3")
         for command in "plan", "sweep", "run", "serve", "detector", "profile":

@@ -167,6 +167,10 @@ Status run_on_nodes(Context& context, TilesArguments arguments, const std::optio
   const LoadedModel& loaded = session.task->loaded;
   if (has_sources) {
     TIDELINE_TRY(arguments.nodes, shared_tile_nodes(arguments.shared, cluster, arguments.nodes));
+  } else if (const auto reached = reached_from_source(cluster);
+             arguments.nodes.empty() && std::ranges::count(reached, false) > 0) {
+    for (std::size_t node = 0; node < reached.size(); ++node)
+      if (reached[node]) arguments.nodes.push_back(cluster.nodes[node].name);
   }
   // Strips measure the nodes' speed from their second frame on.
   settings.warmup = arguments.strips ? 2 : 1;
@@ -297,7 +301,7 @@ void add_tiles_command(CLI::App& app, Context& context) {
                   "number of nodes; with "
                   "--strips, the last block that can be split)")
       ->type_name("LAYER");
-  command.add_option("--nodes", arguments->nodes, "Nodes that compute the tiles (default: all)")
+  command.add_option("--nodes", arguments->nodes, "Nodes that compute the tiles (default: all that the source reaches)")
       ->delimiter(',')
       ->type_name("NAME,..");
   command

@@ -29,6 +29,7 @@
 #include "planning/choose/op_cuts.h"
 #include "planning/choose/plan_speeds.h"
 #include "planning/choose/saved_plan.h"
+#include "planning/choose/source_node.h"
 #include "planning/choose/tiled_choice.h"
 #include "planning/plan/program.h"
 #include "planning/plan/tiling.h"
@@ -39,6 +40,18 @@
 
 namespace tideline {
 namespace {
+
+// --cuts counts the file's nodes. If that gives work to a node out of reach, such as another gateway, it counts from the source.
+void skip_unreached_nodes(const Cluster& cluster, Plan& plan) {
+  const std::vector<bool> reached = reached_from_source(cluster);
+  const auto position = [&](const PlanSegment& segment) { return node_index(cluster, segment.node); };
+  if (std::ranges::all_of(plan.segments, [&](const PlanSegment& segment) -> bool { return reached[position(segment)]; })) return;
+  std::vector<std::size_t> order{static_cast<std::size_t>(cluster.source)};
+  for (std::size_t node = 0; node < reached.size(); ++node)
+    if (reached[node] && node != order.front()) order.push_back(node);
+  if (position(plan.segments.back()) >= order.size()) return;
+  for (PlanSegment& segment : plan.segments) segment.node = cluster.nodes[order[position(segment)]].name;
+}
 
 // The plan of --cuts. A node whose range is empty passes on.
 Result<Plan> plan_by_hand(const std::vector<std::string>& cuts, const LoadedModel& loaded, const Chain& chain,
@@ -62,6 +75,7 @@ Result<Plan> plan_by_hand(const std::vector<std::string>& cuts, const LoadedMode
     if (end > next) plan.segments.push_back({.node = cluster.nodes[i].name, .first_block = next, .last_block = end - 1});
     next = end;
   }
+  skip_unreached_nodes(cluster, plan);
   return plan;
 }
 
