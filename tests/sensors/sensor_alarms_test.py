@@ -123,7 +123,7 @@ class Recordings(Pump):
         self.assertEqual(self.tideline("run plug/model.onnx --input history.csv -o json").json()["readings"]["used"], 400)
         self.assertIn("the key power;", self.tideline("train --anomaly history.csv --fields power --out other").stdout)
 
-        states = [{"state": 48, "battery": 90}] * 40 + [{"entity_id": "sensor.plug_power", "state": "48"}, {"state": "ON"}]
+        states = [{"state": 48}] * 40 + [{"entity_id": "sensor.plug_power", "state": "48"}, {"state": "ON"}]
         mixed = [{"state": 1}] + [{"plug_power": 48}] * 40 + [{"state": 1}]
         for file, messages in ("states.jsonl", [*states, {"state": True}]), ("mixed.jsonl", mixed):
             (self.folder / file).write_text("".join(json.dumps(each) + "\n" for each in messages))
@@ -136,17 +136,19 @@ class Recordings(Pump):
         self.assertIn("is missing", self.tideline("run plug/model.onnx --input empty.csv", exit_code=None).output)
         (self.folder / "null.jsonl").write_text('{"state": 0, "plug_power": null}\n' * 40)
         self.assertIn("unavailable", self.tideline("run plug/model.onnx --input null.jsonl", exit_code=None).output)
-        for file, head, row in (("cell.csv", "kind,state,note\n", "plug_power,48,"),
-                                ("comment.csv", "# plug_power\nroom,state\n", "hall,48"),
-                                ("value.jsonl", '# "plug_power": W\n', '{"name": "plug_power", "state": 48}')):
+        for file, head, row in (("cell.csv", "friendly_name,state\n", "plug_power,48"),
+                                ("comment.csv", "# plug_power\nicon,state\n", "plug,48"),
+                                ("value.jsonl", '# "plug_power": W\n', '{"friendly_name": "plug_power", "state": 48}')):
             with self.subTest(file):
                 (self.folder / file).write_text(head + f"{row}\n" * 40)
                 self.assertEqual(self.tideline(f"run plug/model.onnx --input {file} -o json").json()["readings"]["used"], 40)
-        for entry in '"Plug_Power": ""', '"plug_power" : ""', r'"plug\u005fpower": ""', '"attributes": {"plug_power": 48}':
+        for entry in '"Plug_Power": ""', '"watts": 48', r'"plug\u005fpower": ""', '"attributes": {"plug_power": 48}':
             with self.subTest(entry):
                 (self.folder / "key.jsonl").write_text(f'{{"state": 0, {entry}}}\n' * 40)
                 self.assertIn("is missing", self.tideline("run plug/model.onnx --input key.jsonl", exit_code=None).output)
         (self.folder / "units.csv").write_text("voltage,current\n" + "230V,2A\n" * 40)
+        (self.folder / "spelt.csv").write_text("state,Plug Power (W)\n" + "1,\n" * 40)
+        self.assertIn("no column 'plug_power'", self.tideline("run plug/model.onnx --input spelt.csv", exit_code=3).stderr)
         self.assertIn("no column 'plug_power'", self.tideline("run plug/model.onnx --input units.csv", exit_code=3).stderr)
         self.assertIn("no column 'plug_power'", self.tideline("run plug/model.onnx --input relay.csv", exit_code=3).stderr)
         self.tideline("train --anomaly history.csv --fields power --out plug")

@@ -285,23 +285,26 @@ Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::
   return parse_text(bytes, name, format, nullptr);
 }
 
-Result<std::set<std::string>> find_names(std::string_view bytes, const std::vector<std::string>& wanted) {
+bool has_only_names(std::string_view bytes, const std::string& wanted, const std::vector<std::string>& allowed) {
   std::string storage;
-  TIDELINE_TRY(const std::string_view text, decode_text(bytes, "", storage));
-  std::set<std::string> found;
+  const Result<std::string_view> text = decode_text(bytes, "", storage);
+  if (!text) return false;
+  bool has_wanted = false, has_other = false;
   const auto take = [&](const std::string& name) {
-    for (const std::string& each : wanted)
-      if (is_same_name(each, name)) found.insert(each);
+    if (is_same_name(name, wanted))
+      has_wanted = true;
+    else if (std::ranges::none_of(allowed, [&](const std::string& each) { return is_same_name(each, name); }))
+      has_other = true;
   };
-  if (is_csv_text(text)) {
-    read_csv_columns(text, wanted, take);
-    return found;
-  }
-  TIDELINE_CHECK_OK(split_json_text(text, "", [&](std::string_view json, std::size_t line) {
+  const auto take_keys = [&](std::string_view json, std::size_t line) {
     if (line == 0 || json.size() <= kRowBytesMax) read_json_keys(json, take);
-    return true;
-  }));
-  return found;
+    return !has_other;
+  };
+  if (is_csv_text(*text))
+    read_csv_columns(*text, {wanted}, take);
+  else if (!split_json_text(*text, "", take_keys))
+    return false;
+  return has_wanted && !has_other;
 }
 
 void parse_message(std::string_view payload, const ReadingFormat& format, SourceClock& clock, const ReadingArrival& arrival,

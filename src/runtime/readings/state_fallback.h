@@ -18,19 +18,17 @@ inline bool has_renamed_state(const series::ReadingSource& source, const InputTe
   return input && input->tensor == series::kRenamedStateInput && source.format.fields == input->field_names;
 }
 
-// `format` with the field `state`, if the recording has only that. In CSV it must be the only column of numbers.
+// `format` with the field `state`, if the recording has nothing else that could be the model's quantity.
 inline series::ReadingFormat with_state_if_needed(std::string_view recording, const series::ReadingFormat& format) {
   if (format.fields.size() != 1) return format;
-  const std::string& field = format.fields.front();
-  // The last key of a path stands for a nested field.
-  const auto names = series::find_names(recording, {"state", field, field.substr(field.rfind('.') + 1)});
-  if (!names || *names != std::set<std::string>{"state"}) return format;
-  series::ReadingFormat state = format, numbers = format;
+  std::vector<std::string> known{format.time, format.sensor, "", "time", "timestamp", "date", "datetime"};
+  // Home Assistant's own.
+  known.insert(known.end(),
+               {"entity_id", "last_changed", "last_updated", "last_reported", "attributes", "friendly_name",
+                "unit_of_measurement", "device_class", "state_class", "icon", "context", "id", "parent_id", "user_id"});
+  if (!series::has_only_names(recording, "state", known)) return format;
+  series::ReadingFormat state = format;
   state.fields = {"state"};
-  numbers.fields.clear();
-  numbers.width = 0;
-  const auto columns = series::parse_field_names(recording, "", numbers);
-  if (!columns || columns->size() > 1) return format;
   // Otherwise the error should name the model's own field.
   bool has_values = false;
   (void)series::parse_readings(recording, "", state, [&](const series::Reading& reading) {
