@@ -35,9 +35,12 @@ class SourceNode(Case):
     def test_the_order_of_the_rules(self):
         write_json(self.folder / "noisy.yaml", {"noise": {"after": "a", "mechanism": "laplace", "epsilon": 1, "clip": 1}})
         to_helper = [{"from": "gw1", "to": "gw2", "bandwidth": "100Mbit/s", "rtt": "2ms"}]
+        chain = [*to_helper, to_helper[0] | {"from": "gw2", "to": "server"}]
         for keys, flags, source in (({}, "", "gw2"), ({"source": "gw1"}, "", "gw1"), ({"source": "gw1"}, "--source gw3", "gw3"),
                                     ({"gw1": "127.0.0.1:1"}, "", "gw1"), ({"gw3": "127.0.0.1:3"}, "", "gw1"),
                                     ({"gw2": f"{ELSEWHERE}:2"}, "", "gw1"), ({"links": to_helper}, "", "gw1"),
+                                    ({"links": chain}, "", "gw1"), ({"result_to": "gw1"}, "", "gw1"), ({}, "--cuts a,a,a", "gw1"),
+                                    ({}, "--compare m.plan", "gw1"),
                                     ({}, "--keep-on-source 1", "gw1"), ({}, "--config noisy.yaml", "gw1"),
                                     ({}, "--keep-on-source 1 --source gw2", "gw2")):
             with self.subTest(keys=keys, flags=flags):
@@ -48,6 +51,7 @@ class SourceNode(Case):
 
     def test_the_verdict_is_for_one_gateway(self):
         self.write_cluster()
+        self.assertIn("start and end at gw2", self.tideline("config validate all.yaml").stdout)
         done = self.plan()
         self.assertRegex(done.stderr, "for 'gw2' alone, but 3 nodes .* `tideline fleet plan`")
         self.assertRegex(done.stdout, "tideline run .* --source gw2")

@@ -22,6 +22,7 @@
 #include "models/model/model_config.h"
 #include "node/streams/cameras_file.h"
 #include "node/streams/sinks_file.h"
+#include "planning/choose/source_node.h"
 #include "planning/cluster/routes.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/fleet_loader.h"
@@ -383,7 +384,8 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
   if (has({"devices", "ops", "segments", "blocks", "servers"})) return std::optional<Validated>();
   if (has({"nodes", "links"})) {
     TIDELINE_TRY(const Cluster cluster, parse_cluster(text, path));
-    TIDELINE_TRY(Validated result, validated(cluster));
+    TIDELINE_TRY(const SourcedCluster sourced, choose_source({cluster, has({"source"})}, {}));
+    TIDELINE_TRY(Validated result, validated(sourced.cluster));
     note_rest(text, path, result);
     return std::optional(std::move(result));
   }

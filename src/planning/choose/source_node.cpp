@@ -35,13 +35,14 @@ bool plan_starts_at(const std::string& path, const std::string& node) {
   return file && !file->plan.route.empty() && file->plan.route.front() == node;
 }
 
-// The only node of the first one's tier on this host, unless it merely computes for others.
+// The only node of the first one's tier on this host, unless the first one's requests may pass it.
 std::optional<std::size_t> gateway_on_this_host(const Cluster& cluster) {
   std::vector<std::size_t> own;
   for (std::size_t node = 0; node < cluster.nodes.size(); ++node)
     if (cluster.nodes[node].tier == cluster.nodes.front().tier && is_own_host(cluster.nodes[node].host)) own.push_back(node);
   if (own.size() != 1 || std::ranges::count(cluster.links, static_cast<NodeId>(own.front()), &Link::from) == 0)
     return std::nullopt;
+  if (reached_from_source(cluster)[own.front()]) return std::nullopt;
   return own.front();
 }
 
@@ -70,7 +71,7 @@ Result<SourcedCluster> choose_source(ClusterFile file, const SourceQuery& query)
   const auto stated = static_cast<std::size_t>(cluster.source);
   if (file.sets_source || is_own_host(cluster.nodes.front().host)) return starting_at(std::move(cluster), stated, "");
   const std::optional<std::size_t> own = gateway_on_this_host(cluster);
-  if (own && !query.keeps_first_node && !may_have_noise(query) &&
+  if (own && !query.keeps_first_node && cluster.result_to != cluster.nodes.front().name && !may_have_noise(query) &&
       (query.plan.empty() || plan_starts_at(query.plan, cluster.nodes[*own].name)))
     return starting_at(std::move(cluster), *own, ", the node on this host");
   if (!own && count_gateways(cluster) == 1) return starting_at(std::move(cluster), stated, "");

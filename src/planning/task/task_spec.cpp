@@ -32,8 +32,9 @@ Features features_of(const TaskSpec& spec) {
 SourceQuery source_query_of(const TaskSpec& spec) {
   const bool keeps_input = spec.is_private || spec.keeps_blocks() || features_of(spec).has(Feature::kLeakageLimit);
   return {.name = spec.source,
-          .keeps_first_node = keeps_input || spec.has_own_sources,
-          .plan = spec.choice.plan,
+          // Several cuts count the file's nodes from the first one.
+          .keeps_first_node = keeps_input || spec.has_own_sources || spec.choice.cuts.size() > 1,
+          .plan = spec.choice.plan.empty() && !spec.choice.compare.empty() ? spec.choice.compare.front() : spec.choice.plan,
           .model = spec.inputs.model.model,
           .config = spec.inputs.model.config};
 }
