@@ -67,9 +67,8 @@ Result<Profile> measure_model(Engine& engine, const LoadedModel& loaded, const M
     measured.accuracy = accuracy;
     profile.exits.push_back(std::move(measured));
   }
-  if (engine.threads() == 1 && engine.device() == "cpu") {
-    TIDELINE_TRY(profile.speeds, measure_speeds(engine, loaded.model, loaded.chain, loaded.sample, profile, options));
-  }
+  if (engine.threads() == 1 && engine.device() == "cpu")
+    TIDELINE_CHECK_OK(add_speeds(engine, loaded.model, loaded.chain, loaded.sample, options, profile));
   report(1, "");
   return profile;
 }

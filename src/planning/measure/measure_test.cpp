@@ -47,14 +47,48 @@ TEST_F(MeasureTest, WorkersBeyondTheCoresAddNoThroughput) {
   MeasureOptions options{.time = Millis(1), .workers = workers};
   Profile profile = measure_profile(*engine_, *model_, chain_, sample_, options).value();
   profile = scaled(profile, Millis(50) / profile.whole);
-  profile.speeds = measure_speeds(*engine_, *model_, chain_, sample_, profile, options).value();
+  ASSERT_TRUE(add_speeds(*engine_, *model_, chain_, sample_, options, profile));
   ASSERT_TRUE(profile.speeds);
   EXPECT_EQ(profile.speeds->cores, workers);
   EXPECT_GT(profile.speeds->busy, 2.99);
   EXPECT_EQ(parse_profile(write_profile(profile), "profile").value().speeds, profile.speeds);
   options.memory_bytes = profile.whole_memory_bytes;
-  EXPECT_FALSE(measure_speeds(*engine_, *model_, chain_, sample_, profile, options).value());
+  profile = scaled(profile, Millis(50) / profile.whole);
+  profile.speeds.reset();
+  ASSERT_TRUE(add_speeds(*engine_, *model_, chain_, sample_, options, profile));
+  EXPECT_FALSE(profile.speeds);
 }
+
+TEST_F(MeasureTest, WarmRunsCorrectOnlyAShortProfile) {
+  const MeasureOptions options{.time = Millis(1), .workers = 1};
+  Profile cold = measure_profile(*engine_, *model_, chain_, sample_, options).value();
+  cold = scaled(cold, std::chrono::hours(1) / cold.whole);
+  for (const bool is_short : {true, false}) {
+    Profile profile = cold;
+    profile.is_short = is_short;
+    ASSERT_TRUE(add_speeds(*engine_, *model_, chain_, sample_, options, profile));
+    EXPECT_EQ(profile.whole < cold.whole / 2, is_short);
+    EXPECT_NEAR(segment_time(profile, 0, chain_.block_count() - 1) / profile.whole, 1, 0.01);
+    EXPECT_TRUE(parse_profile(write_profile(profile), "profile"));
+  }
+}
+
+// A run takes 100 ms on one thread, and `lone_ms` on several. The calling thread never waits for its core.
+CoreSpeeds speeds_with(const CoreSupply& supply, const std::vector<double>& lone_ms) {
+  const auto measure = [&](int workers, int threads) {
+    const std::vector<double> times = threads > 1 ? lone_ms : std::vector<double>{100};
+    return std::vector<RunSamples>(static_cast<std::size_t>(workers), {times, times, times});
+  };
+  return speeds_of(measure, supply, Millis(100)).value().speeds;
+}
+
+TEST(Speeds, ThreadsThatAreClearlySlowerThanOneAreProvisional) {
+  EXPECT_EQ(speeds_with({2, 2, 2}, {50, 60, 90}), (CoreSpeeds{2, 0.6, 1, false}));
+  EXPECT_FALSE(speeds_with({2, 2, 2}, {110}).is_provisional);
+  EXPECT_TRUE(speeds_with({2, 2, 2}, {162}).is_provisional);
+}
+
+TEST(Speeds, AQuotaBelowOneCoreSlowsEveryRun) { EXPECT_EQ(speeds_with({1, 1, 0.5}, {}), (CoreSpeeds{1, 2, 2, false})); }
 
 TEST_F(MeasureTest, AProfileIsCompleteAndFitsItsChain) {
   double last_progress = -1;

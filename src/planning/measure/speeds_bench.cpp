@@ -6,6 +6,7 @@
 #include <future>
 
 #include "core/base/frozen_costs.h"
+#include "core/base/quantile.h"
 #include "core/platform/cpu_quota.h"
 #include "core/platform/heap.h"
 #include "core/platform/host.h"
@@ -19,7 +20,7 @@ namespace {
 constexpr Millis kSpeedsModelMin{2};
 // Each of the two measurements gets this share of the profile's time, within these bounds, and at least one timed run.
 constexpr double kSpeedsTimeShare = 0.05;
-constexpr Millis kSpeedsTimeMin{150}, kSpeedsTimeMax{1000};
+constexpr Millis kSpeedsTimeMin{200}, kSpeedsTimeMax{1000};
 // A smaller slowdown is noise, which the margin of admission covers.
 constexpr double kCrowdingMin = 1.05;
 // A run that lasts so much longer than it computes has met other work, on this machine or on its hypervisor.
@@ -32,19 +33,12 @@ Nanos thread_queued_time() {
   return Nanos(queued);
 }
 
-// In milliseconds, of each run.
-struct RunSamples {
-  std::vector<double> wall;
-  std::vector<double> on_core;  // without the time that other threads had its core
-  std::vector<double> computed;
-};
-
 class SpeedsBench {
  public:
-  SpeedsBench(Engine& engine, ByteSource onnx, std::vector<const Tensor*> inputs, std::size_t runs, const CancelToken& cancel)
-      : engine_(engine), onnx_(std::move(onnx)), inputs_(std::move(inputs)), runs_(runs), cancel_(cancel) {}
+  SpeedsBench(Engine& engine, ByteSource onnx, std::vector<const Tensor*> inputs, Millis time, const CancelToken& cancel)
+      : engine_(engine), onnx_(std::move(onnx)), inputs_(std::move(inputs)), time_(time), cancel_(cancel) {}
 
-  // Each worker goes on until the slowest has its runs, so that none is timed on a machine that is emptying.
+  // Each worker goes on until the slowest has had its time, so that none is timed on a machine that is emptying.
   Result<std::vector<RunSamples>> measure(int workers, int threads) const {
     trim_heap();
     TIDELINE_TRY(const auto session, load_streamed(engine_, onnx_, {.deadline = {}, .cancel = &cancel_, .threads = threads}));
@@ -72,6 +66,7 @@ class SpeedsBench {
       for (const Tensor* tensor : inputs_)
         if (tensor->spec.name == spec.name) inputs.push_back(view(*tensor));
     RunSamples samples;
+    Millis spent(0);
     for (bool is_warm = false; unfinished > 0; is_warm = true) {
       std::vector<RunOutput> outputs(session.outputs().size());
       const SteadyTime began = std::chrono::steady_clock::now();
@@ -85,7 +80,9 @@ class SpeedsBench {
       samples.wall.push_back(wall.count());
       samples.on_core.push_back(std::max(computed, wall - queued).count());
       samples.computed.push_back(computed.count());
-      if (samples.wall.size() == runs_) --unfinished;
+      const bool was_finished = spent >= time_;
+      spent += Millis(samples.on_core.back());
+      if (!was_finished && spent >= time_) --unfinished;
     }
     return samples;
   }
@@ -93,7 +90,7 @@ class SpeedsBench {
   Engine& engine_;
   const ByteSource onnx_;
   const std::vector<const Tensor*> inputs_;
-  const std::size_t runs_;
+  const Millis time_;
   const CancelToken& cancel_;
 };
 
@@ -104,39 +101,48 @@ double joint_ms(const std::vector<RunSamples>& workers, std::vector<double> RunS
   return static_cast<double>(workers.size()) / rate;
 }
 
-// `one_core`: the profile's time of the model without its steps.
-Result<CoreSpeeds> speeds_of(const SpeedsBench& bench, int workers, Millis one_core) {
-  const int cores = std::min(workers, allowed_cores());
-  // A quota makes a thread wait as other work does.
-  const double granted = std::min<double>(cores, cpu_quota_cores().value_or(cores));
-  TIDELINE_TRY(const auto full, bench.measure(cores, 1));
-  const double on_core = joint_ms(full, &RunSamples::on_core), computed = joint_ms(full, &RunSamples::computed);
-  const double unit = cores == 1 ? computed : std::min(computed, one_core.count());
-  const double full_ms = std::max(on_core, computed * cores / granted), busy = full_ms / unit * workers / cores;
-  CoreSpeeds speeds{.cores = workers, .lone = full_ms / unit, .busy = busy < kCrowdingMin ? 1 : busy};
-  speeds.is_provisional = on_core > kDisturbed * computed;
-  if (cores == 1) return speeds;
-  // Threads that spin for a starved one would take long, and tell nothing.
-  const auto is_starved = [](const RunSamples& own) { return std::ranges::min(own.wall) > kDisturbed * typical(own.on_core); };
-  if (std::ranges::any_of(full, is_starved)) {
-    speeds.is_provisional = true;
-    return speeds;
+// A short profile has timed a session's second run, in which the engine allocates its memory anew, and with kernels traced.
+void shorten_network(Profile& profile, SegmentRange network, double factor) {
+  const Millis before = profile.whole;
+  for (std::uint32_t k = network.first; k <= network.last; ++k) {
+    profile.whole -= (1 - factor) * profile.blocks[k].time;
+    profile.blocks[k].time *= factor;
+    profile.blocks[k].spread *= factor;
   }
-  TIDELINE_TRY(const auto lone, bench.measure(1, cores));
-  speeds.lone = std::max(typical(lone.front().wall) / unit, 1.0 / cores);
-  speeds.is_provisional |= joint_ms(full, &RunSamples::wall) > kDisturbed * on_core || is_starved(lone.front());
-  // Only the calling thread's wait is known. Another one has waited if they are clearly slower together than one alone.
-  speeds.is_provisional |= speeds.lone > kDisturbed * full_ms / unit;
-  return speeds;
+  profile.whole_wall *= profile.whole / before;
+  profile.whole_spread *= profile.whole / before;
 }
 
 }  // namespace
 
-Result<std::optional<CoreSpeeds>> measure_speeds(Engine& engine, const Model& model, const Chain& chain,
-                                                 const std::vector<Tensor>& sample, const Profile& profile,
-                                                 const MeasureOptions& options) {
-  const std::optional<CoreSpeeds> none;
-  if (options.workers == 0 || costs_are_frozen() || chain.output_cut() <= chain.input_cut()) return none;
+Result<MeasuredSpeeds> speeds_of(const RunSampler& measure, const CoreSupply& supply, Millis one_core) {
+  const auto [workers, cores, granted] = supply;
+  TIDELINE_TRY(const auto full, measure(cores, 1));
+  const double on_core = joint_ms(full, &RunSamples::on_core), computed = joint_ms(full, &RunSamples::computed);
+  const double unit = cores == 1 ? computed : std::min(computed, one_core.count());
+  // A quota makes a thread wait as other work does.
+  const double full_ms = std::max(on_core, computed * cores / granted), busy = full_ms / unit * workers / cores;
+  CoreSpeeds speeds{.cores = workers, .lone = full_ms / unit, .busy = busy < kCrowdingMin ? 1 : busy};
+  speeds.is_provisional = on_core > kDisturbed * computed;
+  if (cores == 1) return MeasuredSpeeds{speeds, Millis(unit)};
+  // Threads that spin for a starved one would take long, and tell nothing.
+  const auto is_starved = [](const RunSamples& own) { return std::ranges::min(own.wall) > kDisturbed * typical(own.on_core); };
+  if (std::ranges::any_of(full, is_starved)) {
+    speeds.is_provisional = true;
+    return MeasuredSpeeds{speeds, Millis(unit)};
+  }
+  TIDELINE_TRY(const auto lone, measure(1, cores));
+  // Not the lower quartile: threads that wait for each other vary more than one does, and requests pay for that.
+  speeds.lone = std::max(quantile(lone.front().wall, 0.5, QuantileRule::kLinear) / unit, 1.0 / cores);
+  speeds.is_provisional |= joint_ms(full, &RunSamples::wall) > kDisturbed * on_core || is_starved(lone.front());
+  // Only the calling thread's wait is known. Another one has waited if they are clearly slower together than one alone.
+  speeds.is_provisional |= speeds.lone > kDisturbed * full_ms / unit;
+  return MeasuredSpeeds{speeds, Millis(unit)};
+}
+
+Status add_speeds(Engine& engine, const Model& model, const Chain& chain, const std::vector<Tensor>& sample,
+                  const MeasureOptions& options, Profile& profile) {
+  if (options.workers == 0 || costs_are_frozen() || chain.output_cut() <= chain.input_cut()) return {};
   const std::uint32_t first = chain.input_cut(), last = chain.output_cut() - 1;
   const Millis one_core = segment_time(profile, first, last);
   // A node has two copies of the weights, and needs two more while it loads one.
@@ -144,7 +150,7 @@ Result<std::optional<CoreSpeeds>> measure_speeds(Engine& engine, const Model& mo
   const Bytes needed =
       resident_bytes() + 4 * weights + static_cast<Bytes>(options.workers) * (profile.whole_memory_bytes - weights);
   if (one_core < kSpeedsModelMin || needed > (options.memory_bytes > 0 ? options.memory_bytes : memory_share_bytes()) / 3 * 2)
-    return none;
+    return {};
   SegmentBench steps(engine, model, chain, options.cancel);
   steps.set_sample(sample);
   for (std::uint32_t k = 0; k < first; ++k) TIDELINE_CHECK_OK(steps.advance({k, k}));
@@ -152,12 +158,16 @@ Result<std::optional<CoreSpeeds>> measure_speeds(Engine& engine, const Model& mo
   TIDELINE_TRY(ByteSource onnx, stream_onnx(model, chain, first, last));
   const Millis time = std::clamp(kSpeedsTimeShare * options.time, kSpeedsTimeMin, kSpeedsTimeMax);
   const CancelToken cancel = options.cancel != nullptr ? *options.cancel : CancelToken();
-  const SpeedsBench bench(engine, std::move(onnx), std::move(inputs), 1 + static_cast<std::size_t>(time / one_core), cancel);
-  auto speeds = speeds_of(bench, options.workers, one_core);
+  const SpeedsBench bench(engine, std::move(onnx), std::move(inputs), time, cancel);
+  const int cores = std::min(options.workers, allowed_cores());
+  const CoreSupply supply{options.workers, cores, std::min<double>(cores, cpu_quota_cores().value_or(cores))};
+  const auto measured = speeds_of(std::bind_front(&SpeedsBench::measure, &bench), supply, one_core);
   if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[profile] interrupted; nothing was written"};
-  if (!speeds) return none;
-  for (double* factor : {&speeds->lone, &speeds->busy}) *factor = std::min(*factor, CoreSpeeds::kFactorMax);
-  return std::optional(*speeds);
+  if (!measured) return {};
+  CoreSpeeds& speeds = profile.speeds.emplace(measured->speeds);
+  for (double* factor : {&speeds.lone, &speeds.busy}) *factor = std::min(*factor, CoreSpeeds::kFactorMax);
+  if (profile.is_short && measured->one_core < one_core) shorten_network(profile, {first, last}, measured->one_core / one_core);
+  return {};
 }
 
 }  // namespace tideline
