@@ -85,6 +85,26 @@ TEST(DispatchExecutor, LiveFramesBeyondTheGuaranteeAreSpareWorkForTheNodes) {
   EXPECT_THAT(ranks, testing::ElementsAre(0, 0, spare_rank_of(7)));
 }
 
+TEST(DispatchExecutor, ALiveFrameWithAmpleTimeAsksForOneCore) {
+  using namespace std::chrono_literals;
+  const auto cores_of = [](bool is_live, const RouteTerms& terms, Nanos age = 0s) {
+    CoreUse seen = CoreUse::kIdle;
+    const auto note = [&](const InferRequest& request) {
+      seen = request.urgency.cores;
+      return InferResponse();
+    };
+    DispatchExecutor dispatching(hub(), {});
+    dispatching.offer({.guaranteed_hz = 1, .deadline = 1000s, .may_drop = is_live}, {route(1, note, terms)});
+    EXPECT_TRUE(dispatching.run({.inputs = {}, .frame = {.arrived = std::chrono::steady_clock::now() - age}}));
+    return seen;
+  };
+  EXPECT_EQ(cores_of(true, {.latency = 150s}), CoreUse::kOne);
+  EXPECT_EQ(cores_of(true, {.latency = 150s}, 300s), CoreUse::kIdle);
+  EXPECT_EQ(cores_of(true, {.latency = 250s}), CoreUse::kIdle);
+  EXPECT_EQ(cores_of(false, {.latency = 150s}), CoreUse::kIdle);
+  EXPECT_EQ(cores_of(true, {.latency = 150s, .cores = CoreUse::kAll}), CoreUse::kAll);
+}
+
 TEST(DispatchExecutor, NodesLearnTheDeadlineAndMayDropOnlyLiveFrames) {
   using namespace std::chrono_literals;
   wire::Urgency seen;

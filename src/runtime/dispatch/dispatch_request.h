@@ -19,6 +19,8 @@ namespace tideline::dispatch {
 // All waiting requests check the dispatcher by their own timers, and one step serves them all.
 inline constexpr Millis kTimerStepGap{2};
 inline constexpr std::size_t kDowntimesKept = 100;
+// Several threads cost more processor time, so a live frame takes one core if it then needs at most this share of its time left.
+inline constexpr double kOneCoreTimeShare = 0.2;
 
 // For the analysis of locks, which loses them in callbacks and in references to the same hub.
 inline void assert_held([[maybe_unused]] Mutex& mutex) TIDELINE_THREAD_ATTRIBUTE(assert_capability(mutex)) {}
@@ -174,6 +176,9 @@ class DispatchHub::Request final : public Executor::Pending {
     // As in the dispatcher, the age of a backlog that may not be dropped gives it no precedence.
     const Millis due = (contract.may_drop ? arrived() : began_) + *contract.deadline;
     const Millis grace = attempt.began + std::min<Nanos>(attempt.request.timeout, limits::kRequestDeadlineMax) - due;
+    const RouteTerms& terms = attempt.route->terms;
+    const bool is_unhurried = contract.may_drop && terms.cores == CoreUse::kIdle && terms.latency > Millis(0) &&
+                              terms.latency <= kOneCoreTimeShare * (due - attempt.began);
     return {.has_deadline = true,
             // A window of readings or sound has no successor that could replace it.
             .may_drop = contract.may_drop && !contract.keeps_late_results && request_.frame.sequence == 0,
@@ -181,7 +186,7 @@ class DispatchHub::Request final : public Executor::Pending {
             .grace_ms = static_cast<std::uint32_t>(std::clamp<double>(std::round(grace.count()), 0, UINT32_MAX)),
             .priority = static_cast<std::int16_t>(contract.priority),
             .fleet = contract.fleet,
-            .cores = attempt.route->terms.cores};
+            .cores = is_unhurried ? CoreUse::kOne : terms.cores};
   }
 
   std::shared_ptr<Attempt> make_attempt(const Action& action) {
