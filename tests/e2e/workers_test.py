@@ -75,6 +75,13 @@ class Workers(Case):
         self.start("--workers", "2", "--threads", "1")
         self.assertEqual(speeds_after_a_run(), {"cores": 2, "lone": 1, "busy": 1, "provisional": True})
 
+    def test_a_plan_says_when_it_has_timed_more_threads_than_cores(self):
+        self.tideline("zoo", "lenet5", "-o", "m.onnx")
+        one_core = ["taskset", "-c", str(min(os.sched_getaffinity(0))), BINARY]
+        for threads in 1, 2:
+            done = self.tideline(f"plan m.onnx --bandwidth 20Mbit/s --profile-time 0.1 --threads {threads}", program=one_core)
+            self.assertEqual("threads were timed on this host's 1 core(s)" in " ".join(done.output.split()), threads > 1)
+
     def test_local_nodes_have_the_workers_of_the_file(self):
         self.tideline("zoo", "lenet5", "-o", "m.onnx")
         for keys, workers in (({}, 1), ({"workers": 3}, 3)):
