@@ -44,6 +44,7 @@ class Benchmark:
 
 
 CAMERA = '"$PYTHON" bench/camera/cost.py --header --rounds 3 --seconds 6'
+CORES = '"$PYTHON" bench/cores/goals.py --previous "$TIDELINE_PREVIOUS" --yolox "$YOLOX_NANO"'
 DETECTOR = '--model "$YOLOX_NANO" --format yolox --side 416'
 BENCHMARKS = {
     "site": Benchmark(['"$PYTHON" bench/site/trial.py --scene "$SITE_SCENE" --model "$YOLOX_NANO" '
@@ -68,8 +69,10 @@ BENCHMARKS = {
                        "commands over the client."),
     "camera": Benchmark([f"{CAMERA} {DETECTOR}", CAMERA, f"{CAMERA} --node-reads", f"{CAMERA} --size 640x360 --fps 25"],
                         "Medians of up to three alternating rounds of 6 s. YOLOX-nano takes 416 x 416 pixels."),
-    "cores": Benchmark(['"$PYTHON" bench/cores/goals.py --previous "$TIDELINE_PREVIOUS" --yolox "$YOLOX_NANO"'],
-                       "Medians of three alternating rounds; cameras are single runs."),
+    "cores": Benchmark([f"{CORES} --rows lone predicted"],
+                       "Medians of 11 turns with their quartiles, and of five predictions with their range."),
+    "cores-camera": Benchmark([f"{CORES} --rows camera"], "One run of 10 s."),
+    "cores-load": Benchmark([f"{CORES} --rows rate tail"], "Medians of 16 turns and of three runs, with their quartiles."),
     "hop": Benchmark(['"$BIN/split_bench" hop'],
                      "Medians of at least 500 requests, in turns of 20. Both sides poll for 50 us before they sleep."),
     "split": Benchmark(['"$BIN/split_bench" loopback'], "One run.", split_table),

@@ -88,23 +88,23 @@ def pss_mebibytes(pid: int) -> float:
     return int(words[words.index("Pss:") + 1]) / 1024
 
 
-def await_event(processes: list[Child], key: str = "boxes") -> int:
+def await_event(processes: list[Child], key: str = "boxes", file: pathlib.Path = EVENTS) -> int:
     """Returns the number of events with that key, right after a new one."""
-    size, deadline = EVENTS.stat().st_size, time.monotonic() + START_LIMIT_S
-    while EVENTS.stat().st_size == size:
+    size, deadline = file.stat().st_size, time.monotonic() + START_LIMIT_S
+    while file.stat().st_size == size:
         if time.monotonic() > deadline or any(process.poll() is not None for process in processes):
             sys.exit("no events arrive")
         time.sleep(0.01)
-    return EVENTS.read_bytes().count(f'"{key}"'.encode())
+    return file.read_bytes().count(f'"{key}"'.encode())
 
 
-def measure(processes: list[Child], seconds: int, key: str = "boxes") -> Cost:
-    await_event(processes)
+def measure(processes: list[Child], seconds: int, key: str = "boxes", file: pathlib.Path = EVENTS) -> Cost:
+    await_event(processes, file=file)
     time.sleep(WARM_UP_S)
     pids = with_descendants(processes)
-    events, used, began = await_event(processes, key), sum(map(processor_seconds, pids)), time.monotonic()
+    events, used, began = await_event(processes, key, file), sum(map(processor_seconds, pids)), time.monotonic()
     time.sleep(seconds)
-    events, used = await_event(processes, key) - events, sum(map(processor_seconds, pids)) - used
+    events, used = await_event(processes, key, file) - events, sum(map(processor_seconds, pids)) - used
     return Cost(1e3 * used / events, sum(map(pss_mebibytes, pids)), events / (time.monotonic() - began))
 
 

@@ -1,14 +1,16 @@
-"""How a node with default options uses the cores, on three trained models. Prints Markdown, in under five minutes.
+"""How a node with default options uses the cores, on three trained models. Prints Markdown, in about seven minutes.
 
     lone        latency of `run --cluster` with one request at a time, against onnxruntime's defaults on the same tensor
-    predicted   the error of the latency that those runs predict
+    predicted   the error of the latency that the first such run on a new node predicts
     rate        results per second through `serve --cluster` with a full queue, against the previous release
     tail        the 99th percentile there, with the same Poisson arrivals at half of the previous release's rate
     camera      processor time and memory of `watch`, against the previous release
 
-The sides alternate. It needs an idle machine, and the Python of `tools/setup cases`. The program is $TIDELINE_BINARY.
+A shared host's speed drifts within seconds, so the sides take short turns, and the cameras run at the same time.
+It needs an idle machine, and the Python of `tools/setup cases`. The program is $TIDELINE_BINARY.
 """
 import argparse
+import concurrent.futures
 import contextlib
 import dataclasses
 import itertools
@@ -35,8 +37,9 @@ PHOTO = THIRD_PARTY / "photos/china.jpg"
 CONNECTIONS = min(256, 3 * len(os.sched_getaffinity(0)))
 # A node loads its session for several cores in the background.
 WARM_UP_REQUESTS = 20
-# onnxruntime's threads spin after a run.
-PAUSE_S = 0.2
+# After a pause of a second, a node would begin each turn as an idle one.
+RATE_TURN_S, TAIL_TURN_S = 0.5, 0.75
+TAIL_RUNS = 3
 CAMERA_RATE_HZ = 5
 OURS, THEIRS = SIDES = range(2)
 T = TypeVar("T")
@@ -64,11 +67,10 @@ def copy_model(name: str, yolox: Path, folder: Path) -> Model:
 
 
 def alternate(rounds: int, measure: Callable[[int, int], T]) -> tuple[list[T], list[T]]:
-    """`measure` takes the side and the round. The sides take turns to go first."""
+    """`measure` takes the side and the round."""
     results: tuple[list[T], list[T]] = [], []
     for number in range(rounds):
-        for side in reversed(SIDES) if number % 2 else SIDES:
-            time.sleep(PAUSE_S)
+        for side in SIDES:
             results[side].append(measure(side, number))
     return results
 
@@ -80,7 +82,7 @@ def verdict(goal: str, is_met: bool) -> Row:
 def compared(figure: str, rival: str, ours: list[float], theirs: list[float], *, most: float = 0, least: float = 0) -> Row:
     ratios = [own / other for own, other in zip(ours, theirs, strict=True)]
     ratio = median(ratios)
-    spread = f" ({min(ratios):.2f} to {max(ratios):.2f})" if len(ratios) > 1 else ""
+    spread = " ({:.2f} to {:.2f})".format(*numpy.percentile(ratios, (25, 75))) if len(ratios) > 1 else ""
     return {figure: f"{median(ours):.1f}", rival: f"{median(theirs):.1f}", "Ratio": f"{ratio:.2f}{spread}",
             **verdict(str(most or least), ratio <= most if most else ratio >= least)}
 
@@ -102,32 +104,35 @@ def lone_rows(model: Model, options: argparse.Namespace) -> Iterator[tuple[str, 
     tensor = numpy.random.default_rng(1).random(SHAPES[model.name], numpy.float32)
     session = onnxruntime.InferenceSession(model.file)
     feed = {session.get_inputs()[0].name: tensor}
-    reports: list[dict[str, Any]] = []
 
     def library_ms() -> float:
         began = time.perf_counter()
         session.run(None, feed)
         return 1e3 * (time.perf_counter() - began)
 
-    def median_ms(side: int, _: int) -> float:
-        if side == THEIRS:
-            return median([library_ms() for _ in range(WARM_UP_REQUESTS + options.requests)][WARM_UP_REQUESTS:])
-        # A host's speed drifts, so each round has a new node and a new profile.
+    def turns_on_new_node(count: int, *flags: str) -> Iterator[tuple[dict[str, Any], float]]:
         with workspace(BINARY) as work:
             shutil.copy(model.file, work.folder)
             numpy.save(work.folder / "tensor.npy", tensor)
             start_node(work)
-            reports.append(work.tideline(f"run {model.name}.onnx --cluster cluster.yaml --input tensor.npy "
-                                         f"--warmup {WARM_UP_REQUESTS} -n {options.requests} -o json").json())
-        return float(reports[-1]["latency_ms"]["median"])
+            for _ in range(count):
+                report = work.tideline(f"run {model.name}.onnx --cluster cluster.yaml --input tensor.npy "
+                                       f"--warmup {WARM_UP_REQUESTS} -n {options.requests} -o json", *flags).json()
+                yield report, median(library_ms() for _ in range(options.requests))
 
-    ours, theirs = alternate(options.rounds, median_ms)
-    yield "lone", compared("Lone request, ms", "ONNX Runtime", ours, theirs, most=1.1)
-    predicted = [report["predicted_ms"] for report in reports]
-    errors = [100 * (ms / measured - 1) for ms, measured in zip(predicted, ours, strict=True)]
+    # These have a short profile, while the node measures the full one. With --profile-time 1, a run waits for that instead.
+    first = [report for _ in range(options.nodes) for report, _ in turns_on_new_node(1)]
+    turns = list(turns_on_new_node(options.lone_turns, "--profile-time", "1"))
+    ours, theirs = [report["latency_ms"]["median"] for report, _ in turns], [ms for _, ms in turns]
+    yield "lone", {**compared("Lone request, ms", "ONNX Runtime", ours, theirs, most=1.1),
+                   "Loopback, ms": f"{median(report['inject_ms'] for report, _ in turns):.1f}"}
+    predicted, measured = [report["predicted_ms"] for report in first], [report["latency_ms"]["median"] for report in first]
+    errors = [100 * (ms / real - 1) for ms, real in zip(predicted, measured, strict=True)]
     error = median(map(abs, errors))
-    yield "predicted", {"Predicted, ms": f"{median(predicted):.1f}", "Measured": f"{median(ours):.1f}",
-                        "Error": f"{error:.0f} % ({min(errors):+.0f} to {max(errors):+.0f})", **verdict("15 %", error <= 15)}
+    drift = median(100 * abs(before / after - 1) for before, after in itertools.pairwise(theirs))
+    yield "predicted", {"First run, predicted ms": f"{median(predicted):.1f}", "Measured": f"{median(measured):.1f}",
+                        "Error": f"{error:.0f} % ({min(errors):+.0f} to {max(errors):+.0f})", **verdict("15 %", error <= 15),
+                        "Host's drift": f"{drift:.0f} %"}
 
 
 def poisson_arrivals(rate_hz: float, seed: int) -> Iterator[float]:
@@ -161,36 +166,39 @@ def load_rows(model: Model, options: argparse.Namespace) -> Iterator[tuple[str, 
 
     with contextlib.ExitStack() as stack:
         ports = [start(stack.enter_context(workspace(program))) for program in options.programs]
-        rates = alternate(options.rounds, lambda side, _: send(side, options.rate_seconds, connections=CONNECTIONS).rate)
+        rates = alternate(options.rate_turns, lambda side, _: send(side, RATE_TURN_S, connections=CONNECTIONS).rate)
         yield "rate", compared("Full load, results/s", options.release, *rates, least=0.97)
         if "tail" not in options.rows:
             return
         half = median(rates[THEIRS]) / 2
-        runs = alternate(options.rounds,
-                         lambda side, seed: send(side, options.tail_seconds, arrivals=poisson_arrivals(half, seed)).latencies_ms)
+        turns = alternate(TAIL_RUNS * options.tail_turns,
+                          lambda side, seed: send(side, TAIL_TURN_S, arrivals=poisson_arrivals(half, seed)).latencies_ms)
+        runs = [[numpy.concatenate(side[run::TAIL_RUNS]) for run in range(TAIL_RUNS)] for side in turns]
         ours, theirs = ([float(numpy.percentile(run, 99)) for run in side] for side in runs)
         yield "tail", {**compared("Half load, p99 in ms", options.release, ours, theirs, most=1.1),
-                       "Requests a round": f"{median(map(len, runs[OURS])):.0f}"}
+                       "Ratio of the means": f"{numpy.concatenate(runs[OURS]).mean() / numpy.concatenate(runs[THEIRS]).mean():.2f}",
+                       "Requests a run": f"{median(map(len, runs[OURS])):.0f}"}
 
 
 def camera_rows(model: Model, options: argparse.Namespace) -> Iterator[tuple[str, Row]]:
-    def measure(side: int, _: int) -> cost.Cost:
-        cost.EVENTS.write_bytes(b"")
-        with workspace(options.programs[side]) as work:
+    with contextlib.ExitStack() as stack:
+        url = stack.enter_context(cost.running_camera())
+        sides = []
+        for program in options.programs:
+            work = stack.enter_context(workspace(program))
+            (events := work.folder / cost.EVENTS).touch()
             # The video is a loop, which within a shorter timeout would look like a camera that hangs.
             watch = work.spawn(f"-q watch --rate {CAMERA_RATE_HZ} --camera-timeout 1h --profile-time 1 --dashboard 127.0.0.1:0",
-                               model.file, url, "--config", model.config, "--events", cost.EVENTS.resolve(),
-                               start_new_session=True)
-            return cost.measure([watch], options.camera_seconds, "answer")
-
-    with cost.running_camera() as url:
-        runs = alternate(options.camera_rounds, measure)
-    ours, theirs = ([run.ms for run in side] for side in runs)
+                               model.file, url, "--config", model.config, "--events", events, start_new_session=True)
+            sides.append(([watch], events))
+        for processes, events in sides:
+            cost.await_event(processes, file=events)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            ours, theirs = pool.map(lambda side: cost.measure(side[0], options.camera_seconds, "answer", side[1]), sides)
     # A side that skips frames pays for decoding them with fewer results.
-    yield "camera", {**compared("Camera, processor ms a result", options.release, ours, theirs, most=1.2),
-                     "Results/s": " and ".join(f"{median(run.rate for run in side):.1f}" for side in runs)}
-    ours, theirs = ([run.mebibytes for run in side] for side in runs)
-    yield "camera", compared("Camera, PSS in MiB", options.release, ours, theirs, most=1.2)
+    yield "camera", {**compared("Camera, processor ms a result", options.release, [ours.ms], [theirs.ms], most=1.2),
+                     "Results/s": f"{ours.rate:.1f} and {theirs.rate:.1f}"}
+    yield "camera", compared("Camera, PSS in MiB", options.release, [ours.mebibytes], [theirs.mebibytes], most=1.2)
 
 
 def positive(text: str) -> int:
@@ -207,8 +215,8 @@ def parse_options() -> argparse.Namespace:
     for flag, variable, what in (("--previous", "TIDELINE_PREVIOUS", "the previous release's program, optimised"),
                                  ("--yolox", "YOLOX_NANO", "the ONNX file, with its .yaml beside it")):
         add(flag, type=lambda text: Path(text).absolute(), default=os.environ.get(variable), help=f"{what} (default: ${variable})")
-    for flag, default in (("--rounds", 3), ("--requests", 20), ("--rate-seconds", 2), ("--tail-seconds", 5),
-                          ("--camera-rounds", 1), ("--camera-seconds", 5)):
+    for flag, default in (("--nodes", 5), ("--lone-turns", 11), ("--requests", 20), ("--rate-turns", 16),
+                          ("--tail-turns", 6), ("--camera-seconds", 10)):
         add(flag, type=positive, default=default, metavar="N", help="for each side and model (default: %(default)s)")
     options = parser.parse_args()
     if "yolox-nano" in options.models and not options.yolox:
@@ -234,8 +242,7 @@ def main() -> None:
         models = [copy_model(name, options.yolox, shared.folder) for name in options.models]
         if "camera" in options.rows:
             # Small, so that decoding does not hide the model's cost.
-            cost.write_video(argparse.Namespace(size=(640, 360), fps=25, photo=PHOTO,
-                                                seconds=2 * options.camera_rounds * options.camera_seconds))
+            cost.write_video(argparse.Namespace(size=(640, 360), fps=25, photo=PHOTO, seconds=options.camera_seconds))
         for names, measure in (({"lone", "predicted"}, lone_rows), ({"rate", "tail"}, load_rows), ({"camera"}, camera_rows)):
             if names & set(options.rows):
                 print_tables([{"Model": model.name, **row} for model in models for name, row in measure(model, options)
