@@ -75,7 +75,7 @@ class ClusterTest : public ::testing::Test {
   std::uint32_t running(std::size_t node) {
     ClusterClient watcher(*transport_, local_->cluster());
     const auto peer = need(watcher.peer(node), "peer");
-    return need(peer->status(deadline_in(kTimeout)), "status").requests_running;
+    return need(peer->status(uncancellable(deadline_in(kTimeout))), "status").requests_running;
   }
   static bool soon(const std::function<bool()>& condition) {
     for (int tries = 0; tries < 1000; ++tries) {
@@ -221,11 +221,11 @@ TEST_F(ClusterTest, CancellationReachesTheLastNode) {
 TEST_F(ClusterTest, AStatusRequestToAFrozenNodeCanBeCancelled) {
   start(LinkEmulation::kNone);
   const auto camera = need(client_->peer(0), "peer");
-  ASSERT_TRUE(camera->status(deadline_in(kTimeout)));
+  ASSERT_TRUE(camera->status(uncancellable(deadline_in(kTimeout))));
   freeze(local_->process(0));
   const CancelToken cancel;
   cancel.cancel();
-  const auto status = camera->status({deadline_in(kTimeout), cancel});
+  const auto status = camera->status({uncancellable(deadline_in(kTimeout)), cancel});
   ::kill(local_->process(0), SIGCONT);
   ASSERT_FALSE(status);
   EXPECT_EQ(status.error().code, ErrorCode::kCancelled) << status.error().message;
@@ -274,14 +274,15 @@ TEST_F(ClusterTest, AWrongHashIsRefusedAndForgotten) {
   const Status pushed = camera->push_segment(wrong, bytes, 0, CancelToken(), [](std::uint64_t) {});
   ASSERT_FALSE(pushed);
   EXPECT_EQ(pushed.error().code, ErrorCode::kCorrupt) << pushed.error().message;
-  const auto missing = need(camera->missing_segments({wrong}, deadline_in(kTimeout)), "missing");
+  const auto missing = need(camera->missing_segments({wrong}, uncancellable(deadline_in(kTimeout))), "missing");
   ASSERT_EQ(missing.size(), 1u);
   EXPECT_EQ(missing[0].have_bytes, 0u);
   // And bytes that are what they claim, but no segment, are kept and never run.
   const Sha256 right = sha256(bytes);
   need(camera->push_segment(right, bytes, 0, CancelToken(), [](std::uint64_t) {}), "push");
-  const auto installed = camera->install(
-      {.epoch = 1, .stage = 0, .stages = 1, .segment = right, .inputs = {"input"}, .outputs = {"output"}}, deadline_in(kTimeout));
+  const auto installed =
+      camera->install({.epoch = 1, .stage = 0, .stages = 1, .segment = right, .inputs = {"input"}, .outputs = {"output"}},
+                      uncancellable(deadline_in(kTimeout)));
   ASSERT_FALSE(installed);
   EXPECT_EQ(installed.error().code, ErrorCode::kCorrupt) << installed.error().message;
 }
@@ -419,11 +420,11 @@ TEST_F(ClusterTest, MemoryGoesBackWithTheSessions) {
     ClusterClient client(*transport_, local_->cluster());
     need(client.deploy(network_.model, network_.chain, whole, CancelToken(), {}), "deploy");
     need(client.run(network_.views(), {}), "run");
-    return need(client.status(0, deadline_in(kTimeout)), "status").memory_bytes;
+    return need(client.status(0, uncancellable(deadline_in(kTimeout))), "status").memory_bytes;
   };
   const auto memory = [&] {
     ClusterClient watcher(*transport_, local_->cluster());
-    return need(watcher.status(0, deadline_in(kTimeout)), "status").memory_bytes;
+    return need(watcher.status(0, uncancellable(deadline_in(kTimeout))), "status").memory_bytes;
   };
   // The idle size is mostly code, so it is measured. The margin is less than one copy of the weights.
   constexpr Bytes kWeights = 17'000'000, kMargin = 10'000'000;
@@ -451,7 +452,7 @@ TEST_F(ClusterTest, CallersThatStayTakeNoMemory) {
   };
   const auto memory = [&] {
     ClusterClient watcher(*transport_, local_->cluster());
-    return need(watcher.status(0, deadline_in(kTimeout)), "status").memory_bytes;
+    return need(watcher.status(0, uncancellable(deadline_in(kTimeout))), "status").memory_bytes;
   };
   const Bytes before = memory();
   const std::vector<std::byte> large(40'000'000);

@@ -161,7 +161,7 @@ TEST_F(Mixes, EveryCallerRunsOverEveryRouteOfThreeAndSeesEachNode) {
       {
         ClusterClient client(old ? old->transport() : *transport_, cluster_);
         for (std::size_t i = 0; i < 3; ++i) {
-          const auto status = client.status(i, deadline_in(20s));
+          const auto status = client.status(i, uncancellable(deadline_in(20s)));
           ASSERT_TRUE(status) << kNames[i] << ": " << status.error().message;
           EXPECT_EQ(status->name, kNames[i]);
         }
@@ -175,7 +175,7 @@ TEST_F(Mixes, EveryCallerRunsOverEveryRouteOfThreeAndSeesEachNode) {
         for (int i = 0; i < 4; ++i) expect_right(stream.next());
         // What is uninstalled goes from its node, too.
         ASSERT_TRUE(deploy(client, all_on("camera")));
-        EXPECT_TRUE(soon([&] { return client.status(2, deadline_in(20s))->segments_loaded == 0; }));
+        EXPECT_TRUE(soon([&] { return client.status(2, uncancellable(deadline_in(20s)))->segments_loaded == 0; }));
       }
       if (old != nullptr) {
         EXPECT_THAT(old->record(), IsEmpty());
@@ -200,13 +200,13 @@ TEST_F(SmallNodes, AnOldCallerReadsTheStatusOfANodeThatHasDroppedSegments) {
                       {.node = "gateway", .first_block = first + 1, .last_block = chain_.block_count() - 1}};
     if (!deploy(client, split)) continue;
     (void)client.run(views(), {});
-    for (std::size_t i = 0; i < 2; ++i) dropped += client.status(i, deadline_in(20s))->segments_dropped;
+    for (std::size_t i = 0; i < 2; ++i) dropped += client.status(i, uncancellable(deadline_in(20s)))->segments_dropped;
   }
   ASSERT_GT(dropped, 0u) << "the nodes have room for everything";
   Released old(*transport_, k443ff72);
   {
     ClusterClient caller(old.transport(), cluster_);
-    for (std::size_t i = 0; i < 3; ++i) EXPECT_TRUE(caller.status(i, deadline_in(20s)));
+    for (std::size_t i = 0; i < 3; ++i) EXPECT_TRUE(caller.status(i, uncancellable(deadline_in(20s))));
   }
   EXPECT_THAT(old.record(), IsEmpty());
 }
@@ -227,7 +227,7 @@ TEST_F(Mixes, AnAnswerIsKeptBehindOldNodesAndAnOldNodeIsNotAskedTo) {
         const auto answer = client.run(views(), {});
         ASSERT_TRUE(answer) << answer.error().message;
         ASSERT_TRUE(answer->receipt);
-        const auto fetched = client.fetch(*answer, 20s);
+        const auto fetched = client.fetch(*answer, uncancellable(deadline_in(20s)));
         ASSERT_TRUE(fetched) << fetched.error().message;
         expect_whole_models(fetched->at(0));
       }

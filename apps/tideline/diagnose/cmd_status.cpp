@@ -132,7 +132,7 @@ class SiteStatus {
         return (is_unread(stream) || is_operator(i)) && short_id(stream) == id;
       });
       if (found == streams.end()) continue;
-      const SteadyTime deadline = deadline_in(kNodePatience);
+      const Patience deadline(deadline_in(kNodePatience), context_.interrupted);
       TIDELINE_TRY(const auto peer, client_.peer(i, deadline));
       TIDELINE_CHECK_OK(peer->end_stream({.id = found->id, .keeps_answers = !found->is_paused}, deadline));
       if (found->is_paused) {
@@ -221,7 +221,7 @@ class SiteStatus {
   // Like a coordinator, this needs a direct connection to the node.
   void list_streams(std::size_t i) {
     if (!seen_[i].status || (seen_[i].status->streams == 0 && !is_operator(i))) return;
-    const SteadyTime deadline = deadline_in(kNodePatience);
+    const Patience deadline(deadline_in(kNodePatience), context_.interrupted);
     const auto peer = client_.peer(i, deadline);
     if (!peer) return;
     const auto reading = (*peer)->read_streams(wire::list_request((*peer)->knows(wire::kCapTerms)), deadline);

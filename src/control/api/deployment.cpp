@@ -309,7 +309,7 @@ bool Deployment::is_ready() const {
   if (const auto adaptive = state_->adaptive(); adaptive && !adaptive->active()) return false;
   const Task& task = *state_->task;
   const auto is_up = [&](const std::string& node) {
-    return state_->prober->status(node_index(task.cluster, node), std::chrono::steady_clock::now() + kProbeTimeout).has_value();
+    return state_->prober->status(node_index(task.cluster, node), uncancellable(deadline_in(kProbeTimeout))).has_value();
   };
   if (task.two_party) return is_up(task.two_party->roles.server.name) && is_up(task.two_party->roles.dealer.name);
   // Adaptation keeps the last plan when the source is down, since no other could replace it.

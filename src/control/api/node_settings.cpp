@@ -47,7 +47,8 @@ std::vector<std::string> setting_mismatches(const Node& stated, const wire::Node
   return notes;
 }
 
-std::vector<std::string> accelerated_nodes(const Cluster& cluster, Transport& transport, const Plan* plan) {
+std::vector<std::string> accelerated_nodes(const Cluster& cluster, Transport& transport, const Plan* plan,
+                                           const CancelToken& cancel) {
   const auto computes = [&](const std::string& name) {
     if (plan == nullptr || (plan->tiling && plan->tiling->nodes.empty())) return true;
     if (plan->tiling && std::ranges::count(plan->tiling->nodes, name) > 0) return true;
@@ -57,7 +58,7 @@ std::vector<std::string> accelerated_nodes(const Cluster& cluster, Transport& tr
   std::vector<std::string> found;
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i) {
     if (!computes(cluster.nodes[i].name)) continue;
-    const auto status = client.status(i, deadline_in(kEngineQueryTimeout));
+    const auto status = client.status(i, {deadline_in(kEngineQueryTimeout), cancel});
     if (status && device_of_engine(status->engine) != "cpu")
       found.push_back(fmt::format("{}: {}", cluster.nodes[i].name, printable(status->engine, 200)));
   }

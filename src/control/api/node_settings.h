@@ -17,7 +17,8 @@ std::vector<std::string> setting_mismatches(const Node& stated, const wire::Node
 
 // "NODE: ENGINE" for each node that computes under `plan` (null: under any plan) and reports another device than the CPU. A node
 // that does not answer is left out.
-std::vector<std::string> accelerated_nodes(const Cluster& cluster, Transport& transport, const Plan* plan);
+std::vector<std::string> accelerated_nodes(const Cluster& cluster, Transport& transport, const Plan* plan,
+                                           const CancelToken& cancel);
 
 // Stores the node's worker count in its profile file, from which plans take it. A file that already leads to that count is not
 // rewritten.

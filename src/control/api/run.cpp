@@ -375,7 +375,8 @@ Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Ta
   UnsplitModels unsplit;
   if (!settings.verify) return unsplit;
   const std::vector<GatedExit>& exits = hosted.model().endings();
-  verification.other_engines = accelerated_nodes(nodes, hosted.transport(), route.by_deadline ? nullptr : &chosen.plan);
+  verification.other_engines =
+      accelerated_nodes(nodes, hosted.transport(), route.by_deadline ? nullptr : &chosen.plan, control.cancel);
   const double rounding = verification.other_engines.empty() ? kRoundingSlack : kOtherEngineTolerance.relative;
   const double slack = verification.lossy_codecs.empty() ? rounding : kLossySlack;
   // A result is compared with the file that computed it. What a filter model returns names no variant.

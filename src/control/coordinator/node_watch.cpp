@@ -160,7 +160,7 @@ void NodeWatch::keep_contact(Watched& watched, const WatchedWay& way) const {
   // Without a poll the next probe tries again. Coordinator::failure() reports a refused term.
   if (!peer || (term_ && !term_->renew(cluster_.nodes[way.node].name, **peer, timeout))) return watched.poll.reset();
   if (watched.poll || is_stepped_ || !(*peer)->knows(wire::kCapSharedControl)) return;
-  if (auto poll = StatusPoll::start(*peer, deadline_in(kAskTimeout))) watched.poll = std::move(*poll);
+  if (auto poll = StatusPoll::start(*peer, {deadline_in(kAskTimeout), stop_})) watched.poll = std::move(*poll);
 }
 
 Result<wire::NodeStatus> NodeWatch::request_status(Watched& watched, const WatchedWay& way) const {
@@ -176,8 +176,7 @@ Result<wire::NodeStatus> NodeWatch::request_status(Watched& watched, const Watch
     watched.can_hold = status || status.error().code != ErrorCode::kUnsupported;
     if (watched.can_hold) return status;
   }
-  // This one cannot be cancelled, so it waits less.
-  return watched.client->status(way.node, deadline_in(watched.is_up ? kSlowLinkTimeout / 3 : kAskTimeout));
+  return watched.client->status(way.node, {deadline_in(watched.is_up ? kSlowLinkTimeout / 3 : kAskTimeout), stop_});
 }
 
 bool NodeWatch::has_result_since(const WatchedWay& way, SteadyTime since) const {
@@ -188,7 +187,9 @@ bool NodeWatch::has_result_since(const WatchedWay& way, SteadyTime since) const 
 void NodeWatch::check(Watched& watched, const WatchedWay& way) {
   watched.probed_at = std::chrono::steady_clock::now();
   ClusterClient& client = *watched.client;
-  const auto status_of = [&](std::size_t node) { return probe_ ? probe_(node) : client.status(node, deadline_in(kAskTimeout)); };
+  const auto status_of = [&](std::size_t node) {
+    return probe_ ? probe_(node) : client.status(node, {deadline_in(kAskTimeout), stop_});
+  };
   bool was_late = false;
   const auto ask = [&](bool& restarted) {
     const SteadyTime asked = std::chrono::steady_clock::now();

@@ -352,7 +352,7 @@ Status SiteStreams::take_over(std::size_t node, Peer& peer, const wire::ListedSt
   const std::string name = name_of(node);
   // Not cancelled: another owner's stream is not found again once it is paused.
   if (!orphan.is_paused)
-    TIDELINE_CHECK_OK(end_stream(node, peer, {.id = orphan.id, .keeps_answers = true}, deadline_in(kSayTimeout)));
+    TIDELINE_CHECK_OK(end_stream(node, peer, {.id = orphan.id, .keeps_answers = true}, uncancellable(deadline_in(kSayTimeout))));
   const std::lock_guard lock(mutex_);
   std::shared_ptr<Listener> listener;
   if (tasks_.contains(orphan.task) && !format.empty())
@@ -491,7 +491,8 @@ bool SiteStreams::say_wish(std::size_t node, ClusterClient& client, const Sha256
   const Wish wish = stream.wish;
   if (!saying || wish == Wish::kAsItIs || (stop_ && stream.is_pausing)) return true;
   lock.unlock();
-  const SteadyTime deadline = deadline_in(kSayTimeout);
+  // A coordinator that is stopping still ends its streams.
+  const Patience deadline = uncancellable(deadline_in(kSayTimeout));
   const auto peer = client.peer(node, deadline);
   if (!peer) return false;
   const Status said = end_stream(node, **peer, {id, wish == Wish::kRest}, deadline);

@@ -128,7 +128,7 @@ TEST_F(SiteStreamsTest, AQuietPollReportsOnlyChangesAndEndsWithATakeover) {
   store_on_node(busy, 2);
   ClusterClient client(*transport_, cluster_);
   // Before a whole poll has ended.
-  const SteadyTime deadline = deadline_in(wire::kQuietPollMax - std::chrono::seconds(1));
+  const Patience deadline = uncancellable(deadline_in(wire::kQuietPollMax - std::chrono::seconds(1)));
   const auto peer = client.peer(0, deadline).value();
   wire::ReadStreams request{.patience_ms = static_cast<std::uint32_t>(wire::kQuietPollMax.count()),
                             .streams = {{still}, {busy}},
@@ -232,7 +232,7 @@ TEST_F(SiteStreamsTest, AnOlderCoordinatorIsRefusedAndOthersAreNot) {
   store_on_node(sha256("id"), 1);
   const auto peer_of = [&](ClusterClient& client, std::size_t node) { return client.peer(node).value(); };
   ClusterClient client(*transport_, cluster_);
-  const SteadyTime deadline = deadline_in(std::chrono::seconds(60));
+  const Patience deadline = uncancellable(deadline_in(std::chrono::seconds(60)));
   const auto renew = [&](FleetTerm& term, std::size_t node) {
     return term.renew(cluster_.nodes[node].name, *peer_of(client, node), deadline);
   };

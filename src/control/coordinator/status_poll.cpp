@@ -15,9 +15,9 @@ constexpr std::uint32_t kOldNodeHoldMs = 4'000;
 
 }  // namespace
 
-Result<std::unique_ptr<StatusPoll>> StatusPoll::start(std::shared_ptr<Peer> peer, SteadyTime deadline) {
+Result<std::unique_ptr<StatusPoll>> StatusPoll::start(std::shared_ptr<Peer> peer, const Patience& patience) {
   std::unique_ptr<StatusPoll> poll(new StatusPoll(std::move(peer)));
-  TIDELINE_TRY(Peer::Line line, poll->peer_->open_line(deadline));
+  TIDELINE_TRY(Peer::Line line, poll->peer_->open_line(patience));
   poll->channel_ = std::move(line.channel);
   TIDELINE_CHECK_OK(poll->request());
   return poll;

@@ -13,7 +13,7 @@ namespace tideline::fleet {
 class StatusPoll {
  public:
   // Opens a connection. The first response comes at once. REQUIRES: the peer has wire::kCapSharedControl.
-  static Result<std::unique_ptr<StatusPoll>> start(std::shared_ptr<Peer> peer, SteadyTime deadline);
+  static Result<std::unique_ptr<StatusPoll>> start(std::shared_ptr<Peer> peer, const Patience& patience);
   ~StatusPoll();
   StatusPoll(const StatusPoll&) = delete;
   StatusPoll& operator=(const StatusPoll&) = delete;

@@ -15,7 +15,7 @@ Status reach_all_nodes(const TaskSpec& task, const std::shared_ptr<trust::Creden
   for (std::size_t node = 0; node < cluster.nodes.size() && !cancel.cancelled(); ++node) {
     if (!reached[node] || client.peer(node, {deadline_in(kNodeTimeout), cancel})) continue;
     // It may be reachable through other nodes only.
-    if (const auto status = client.status(node, deadline_in(kNodeTimeout)); !status) return status.error();
+    if (const auto status = client.status(node, {deadline_in(kNodeTimeout), cancel}); !status) return status.error();
   }
   return {};
 }

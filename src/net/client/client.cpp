@@ -125,7 +125,7 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
     for (const TensorView& input : inputs) bytes += work_bytes(*input.spec);
     ticket->answer_.is_other_size = std::max(bytes, planned) - std::min(bytes, planned) > planned / 10;
   }
-  TIDELINE_TRY(ticket->peer_, peer(static_cast<std::size_t>(cluster_.source), deadline));
+  TIDELINE_TRY(ticket->peer_, peer(static_cast<std::size_t>(cluster_.source), {deadline, request.cancel}));
   if (ticket->peer_->knows(wire::kCapHedges)) run.spare_rank = request.spare_rank;
   if (ticket->peer_->knows(wire::kCapQuantiser)) run.quantiser = request.quantiser;
   if (ticket->peer_->knows(wire::kCapUrgency)) run.urgency = request.urgency;
@@ -180,14 +180,13 @@ Result<RunAnswer> ClusterClient::answer_to(Ticket& ticket) {
   return answer;
 }
 
-Result<std::vector<Tensor>> ClusterClient::fetch(const RunAnswer& answer, std::chrono::nanoseconds timeout) {
+Result<std::vector<Tensor>> ClusterClient::fetch(const RunAnswer& answer, const Patience& patience) {
   std::shared_ptr<Deployed> plan;
   {
     const MutexLock lock(mutex_);
     plan = deployed_;
   }
   if (!answer.receipt || !plan || !plan->keeper) return Error{ErrorCode::kInvalidArgument, "[client] no node stores this result"};
-  const Patience patience = deadline_in(timeout);
   TIDELINE_TRY(std::vector<Tensor> tensors, reach(*plan->keeper, patience, [&](Peer& target, const Peer::Path& via) {
                  return target.answer(answer.receipt->number, patience, via);
                }));

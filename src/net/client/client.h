@@ -118,7 +118,7 @@ class ClusterClient {
 
   // The outputs of an answer that another node keeps, soon after its request and by the plan that is deployed. kNotFound when
   // they have made room for others; kInvalidArgument without a receipt.
-  Result<std::vector<Tensor>> fetch(const RunAnswer& answer, std::chrono::nanoseconds timeout);
+  Result<std::vector<Tensor>> fetch(const RunAnswer& answer, const Patience& patience);
 
   // A request under way. The client must outlive it.
   class Ticket;
@@ -135,7 +135,7 @@ class ClusterClient {
   // Where the node before it reaches the node at the end of a link.
   Address address_over(const Link& link) const;
   // The caller's own way to node i of the cluster: its status, round-trip time and goodput.
-  Result<std::shared_ptr<Peer>> peer(std::size_t node, const Patience& patience = kNoDeadline);
+  Result<std::shared_ptr<Peer>> peer(std::size_t node, const Patience& patience = uncancellable(kNoDeadline));
   // The status of node i, by the shortest route.
   Result<wire::NodeStatus> status(std::size_t node, const Patience& patience);
   // As Peer::watch_status(), by the same way.
@@ -193,6 +193,8 @@ class ClusterClient {
     bool is_in_turn = false;     // guarded by mutex_: one thread (Turn) changes what is on the nodes
     bool retired = false;        // guarded by mutex_: a later plan has taken over
   };
+  // While the result lives, a cancellation notifies connected_. It must be made and destroyed without mutex_.
+  CancelToken::Watch wake_on_cancel(const Patience& patience);
   // `way`, continued over a link from its destination.
   Way extended(Way way, const Link& link) const;
   // Straight to a node that has an address of its own for us and answers there, otherwise along `route`; from the last node on

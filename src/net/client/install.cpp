@@ -251,12 +251,7 @@ class ClusterClient::Turn {
 
   // Waits while another thread has it. False when it has been installed since `installs`, or a later plan has taken over.
   Result<bool> take(const Patience& patience, std::optional<std::uint64_t> installs) {
-    std::optional<CancelToken::Watch> woken;
-    if (patience.cancel != nullptr)
-      woken.emplace(patience.cancel->source(), [this] {
-        const MutexLock lock(client_.mutex_);
-        client_.connected_.notify_all();
-      });
+    const auto woken = client_.wake_on_cancel(patience);
     MutexLock lock(client_.mutex_);
     bool in_time = true;
     while (in_time && plan_->is_in_turn && !patience.cancelled())
@@ -285,7 +280,7 @@ class ClusterClient::Turn {
   Status change_shares(const Deployed& next, const Patience& patience) {
     Status changed = announce_shares(next, patience);
     if (!changed) {
-      (void)announce_shares(*plan_, deadline_in(limits::kConnectTimeout));
+      (void)announce_shares(*plan_, uncancellable(deadline_in(limits::kConnectTimeout)));
       return changed;
     }
     for (std::size_t i = 0; i < next.parts.size(); ++i) plan_->parts[i].stages = next.parts[i].stages;
@@ -304,7 +299,7 @@ class ClusterClient::Turn {
       if (std::ranges::none_of(part.stages, is_left_over)) continue;
       for (wire::ProgramStage& stage : part.stages) stage.share = replaced_by(stage.share, needed);
       const Deployed carrier = carrier_of({std::move(part)});
-      if (!client_.install(carrier, deadline)) return;
+      if (!client_.install(carrier, uncancellable(deadline))) return;
       client_.uninstall(carrier);
     }
   }
@@ -372,7 +367,7 @@ void ClusterClient::release_shares(bool may_get_requests) {
   if (!plan || (plan->running == 0 && !may_get_requests)) return;
   lock.unlock();
   Turn turn(*this, plan);
-  if (!turn.take(deadline_in(kReleaseTimeout), std::nullopt)) return;
+  if (!turn.take(uncancellable(deadline_in(kReleaseTimeout)), std::nullopt)) return;
   turn.release_shares({});
   turn.limit_shares({});
 }
@@ -387,7 +382,8 @@ void ClusterClient::uninstall(const Deployed& deployed) {
       if (has_own_address_[node]) way = {node, {}, {}};
       known = peers_[way.peer].peer;
     }
-    if (known && known->alive()) (void)known->uninstall(deployed.epoch, deadline_in(limits::kConnectTimeout), way.via);
+    if (known && known->alive())
+      (void)known->uninstall(deployed.epoch, uncancellable(deadline_in(limits::kConnectTimeout)), way.via);
   }
 }
 
@@ -518,7 +514,7 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
     --epochs_;
     if (turn) {
       turn->limit_shares(*next);
-      (void)turn->announce_shares(*before, deadline_in(limits::kConnectTimeout));
+      (void)turn->announce_shares(*before, uncancellable(deadline_in(limits::kConnectTimeout)));
     }
     return installed;
   }
@@ -530,7 +526,7 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
     installed = install(*next, patience);
     if (!installed) {
       uninstall(*next);
-      Status restored = install(*before, kNoDeadline);
+      Status restored = install(*before, uncancellable(kNoDeadline));
       if (!restored && restored.error().code == ErrorCode::kOverloaded) {
         // Another session has taken its shares meanwhile. Its requests can run without them until the next attempt.
         Deployed unreserved;
@@ -538,7 +534,7 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
         unreserved.parts = before->parts;
         for (Deployed::Part& part : unreserved.parts)
           for (wire::ProgramStage& stage : part.stages) stage.share = {};
-        restored = install(unreserved, kNoDeadline);
+        restored = install(unreserved, uncancellable(kNoDeadline));
       }
       if (!restored) {
         const MutexLock lock(mutex_);
@@ -547,8 +543,9 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
     }
   }
   if (installed)
-    installed = reach(ways_[static_cast<std::size_t>(cluster_.source)], patience,
-                      [](Peer& source, const Peer::Path&) { return source.prepare_runs(deadline_in(limits::kConnectTimeout)); });
+    installed = reach(ways_[static_cast<std::size_t>(cluster_.source)], patience, [&](Peer& source, const Peer::Path&) {
+      return source.prepare_runs({deadline_in(limits::kConnectTimeout), *patience.cancel});
+    });
   if (!installed) return explain_old_steps(std::move(installed).error());
   bool idle = false;
   {

@@ -73,6 +73,11 @@ class EndsWith {
 
 }  // namespace
 
+Patience uncancellable(SteadyTime deadline) {
+  static const CancelToken kNever = CancelToken::none();
+  return {deadline, kNever};
+}
+
 class Peer::Lease {
  public:
   Lease(Peer& peer, std::unique_ptr<Channel> channel) : peer_(peer), channel_(std::move(channel)) {}
@@ -372,8 +377,8 @@ Result<wire::ProgramInstalled> Peer::install(const wire::InstallProgram& program
   return ask<wire::ProgramInstalled>(program, {}, patience, via);
 }
 
-Result<wire::Uninstalled> Peer::uninstall(std::uint64_t epoch, SteadyTime deadline, const Path& via) {
-  return ask<wire::Uninstalled>(wire::Uninstall{epoch}, {}, deadline, via);
+Result<wire::Uninstalled> Peer::uninstall(std::uint64_t epoch, const Patience& patience, const Path& via) {
+  return ask<wire::Uninstalled>(wire::Uninstall{epoch}, {}, patience, via);
 }
 
 Result<wire::NodeStatus> Peer::status(const Patience& patience, const Path& via) {
@@ -475,9 +480,9 @@ Peer::Pending::~Pending() {
   if (line_ && line_->abandon(call_)) peer_.send_cancel(call_->id);
 }
 
-Result<Peer::Line> Peer::open_line(SteadyTime deadline) {
+Result<Peer::Line> Peer::open_line(const Patience& patience) {
   if (!still_there()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
-  auto opened = open_data(deadline);
+  auto opened = open_data(patience);
   if (!opened) return explain(std::move(opened).error());
   const std::lock_guard lock(mutex_);
   if (!alive()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
@@ -495,14 +500,14 @@ void Peer::shut_down() {
   declare_dead();
 }
 
-Result<Peer::Runs> Peer::run_line(SteadyTime deadline, const RunLine* not_this) {
+Result<Peer::Runs> Peer::run_line(const Patience& patience, const RunLine* not_this) {
   const std::lock_guard opening(line_mutex_);
   {
     const std::lock_guard lock(mutex_);
     if (!alive()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
     if (run_line_ && run_line_.get() != not_this && !run_line_->ended()) return Runs{run_line_, true};
   }
-  TIDELINE_TRY(Line line, open_line(deadline));
+  TIDELINE_TRY(Line line, open_line(patience));
   // Forgotten when the last call on it is over.
   std::shared_ptr<RunLine> made(new RunLine(std::move(line.channel), line.flow, name_), [this](RunLine* gone) {
     forget(gone->channel());
@@ -520,7 +525,7 @@ Result<std::unique_ptr<Peer::Pending>> Peer::start(const wire::Run& run, ConstPi
   if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] the client cancelled the request"};
   const RunLine* stale = nullptr;
   while (true) {
-    TIDELINE_TRY(const Runs runs, run_line(deadline, stale));
+    TIDELINE_TRY(const Runs runs, run_line({deadline, cancel}, stale));
     auto pending = std::make_unique<Pending>(*this, run, buffer_for, deadline, cancel);
     pending->line_ = runs.line;
     pending->line_used_before_ = runs.used_before;
@@ -552,8 +557,8 @@ Result<wire::RunResult> Peer::run(const wire::Run& run, ConstPieces payload, con
   }
 }
 
-Status Peer::prepare_runs(SteadyTime deadline) {
-  TIDELINE_CHECK_OK(run_line(deadline, nullptr));
+Status Peer::prepare_runs(const Patience& patience) {
+  TIDELINE_CHECK_OK(run_line(patience, nullptr));
   return {};
 }
 

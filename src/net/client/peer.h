@@ -7,8 +7,8 @@
 // the Peer stays dead; connect another. A resource; thread-safe. The transport must outlive it.
 //
 //   const PeerOptions options{.transport = &tcp, .address = address, .session = id, .own_name = "caller"};
-//   TIDELINE_TRY(const auto peer, Peer::connect(options, deadline_in(3s)));
-//   TIDELINE_TRY(const auto missing, peer->missing_segments(hashes, deadline_in(3s)));
+//   TIDELINE_TRY(const auto peer, Peer::connect(options, {deadline_in(3s), cancel}));
+//   TIDELINE_TRY(const auto missing, peer->missing_segments(hashes, {deadline_in(3s), cancel}));
 #pragma once
 
 #include <atomic>
@@ -51,13 +51,14 @@ struct PeerOptions {
 
 // Until when a call waits, and who may end it before that. The token outlives the call, which then returns kCancelled.
 struct Patience {
-  Patience(SteadyTime until) : deadline(until) {}  // NOLINT: most calls have a deadline alone
   Patience(SteadyTime until, const CancelToken& token) : deadline(until), cancel(&token) {}
   bool cancelled() const { return cancel != nullptr && cancel->cancelled(); }
 
   SteadyTime deadline;
   const CancelToken* cancel = nullptr;
 };
+// For a request that must also be sent after a cancellation, or whose caller has no token.
+Patience uncancellable(SteadyTime deadline);
 
 // What a peer must know to read these stages.
 std::uint64_t capabilities_for(const std::vector<wire::ProgramStage>& stages);
@@ -89,7 +90,7 @@ class Peer {
   Result<wire::Installed> install(const wire::Install& install, const Patience& patience, const Path& via = {});
   Result<wire::ProgramInstalled> install(const wire::InstallProgram& program, const Patience& patience, const Path& via = {});
   // Forgets the session's stages there up to and with `epoch`.
-  Result<wire::Uninstalled> uninstall(std::uint64_t epoch, SteadyTime deadline, const Path& via = {});
+  Result<wire::Uninstalled> uninstall(std::uint64_t epoch, const Patience& patience, const Path& via = {});
   Result<wire::NodeStatus> status(const Patience& patience, const Path& via = {});
   // The same as a long poll: the node responds when its status changes, or after `hold`. kUnsupported if a node is too old.
   Result<wire::NodeStatus> watch_status(std::chrono::milliseconds hold, const Patience& patience, const Path& via = {});
@@ -150,7 +151,7 @@ class Peer {
   Result<wire::RunResult> finish(Pending& pending, CallTiming* timing);
 
   // Opens the connection of the RUNs, so that the first of them does not pay for it.
-  Status prepare_runs(SteadyTime deadline);
+  Status prepare_runs(const Patience& patience);
   // Whether an idle connection had ended unnoticed before anything of it was answered: another try goes over a fresh one.
   bool may_try_again(const Pending& pending, const Error& error) const;
 
@@ -160,7 +161,7 @@ class Peer {
     std::unique_ptr<Channel> channel;
     bool flow = false;
   };
-  Result<Line> open_line(SteadyTime deadline);
+  Result<Line> open_line(const Patience& patience);
   void forget(Channel& channel);
   void send_cancel(std::uint64_t request_id);
   // While one lives a response is awaited, and heartbeats have their full rate. The peer must outlive it.
@@ -210,7 +211,7 @@ class Peer {
     bool used_before = false;
   };
   // The line of the RUNs; another when `not_this` is it.
-  Result<Runs> run_line(SteadyTime deadline, const RunLine* not_this);
+  Result<Runs> run_line(const Patience& patience, const RunLine* not_this);
 
   PeerOptions options_;
   std::string name_;

@@ -9,7 +9,7 @@
 
 namespace tideline {
 
-Result<std::unique_ptr<PrivateLine>> PrivateLine::open(std::shared_ptr<Peer> peer, Role role, SteadyTime deadline) {
+Result<std::unique_ptr<PrivateLine>> PrivateLine::open(std::shared_ptr<Peer> peer, Role role, const Patience& patience) {
   const auto refusal = [name = peer->name()](std::string_view reason) {
     return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' {}", name, reason)};
   };
@@ -17,7 +17,7 @@ Result<std::unique_ptr<PrivateLine>> PrivateLine::open(std::shared_ptr<Peer> pee
   const bool is_dealer = peer->knows(wire::kCapDealer);
   if (role == Role::kDealer && !is_dealer) return refusal("is no dealer: start it with `tideline node --dealer`");
   if (role == Role::kServer && is_dealer) return refusal("is a dealer, which must see no weights: use another node as server");
-  TIDELINE_TRY(Peer::Line opened, peer->open_line(deadline));
+  TIDELINE_TRY(Peer::Line opened, peer->open_line(patience));
   std::unique_ptr<PrivateLine> line(new PrivateLine(std::move(peer), std::move(opened.channel)));
   const trust::Identity* const proven = line->channel_->connection().identity();
   if (role == Role::kDealer && proven != nullptr && trust::is_shared(*proven))

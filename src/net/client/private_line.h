@@ -1,7 +1,7 @@
 // PrivateLine: one DATA connection for the messages of net/wire/private_messages.h, one call at a time. Unlike Peer's calls it
 // never sends a message twice: material is valid for one attempt. After any error, destroy it. Not thread-safe.
 //
-//   TIDELINE_TRY(const auto dealer, PrivateLine::open(peer, PrivateLine::Role::kDealer, deadline));
+//   TIDELINE_TRY(const auto dealer, PrivateLine::open(peer, PrivateLine::Role::kDealer, {deadline, cancel}));
 //   TIDELINE_TRY(auto dealt, dealer->call<wire::PrivateMaterial>(wire::PrivateDeal{}, {}, cost.device_material, deadline));
 #pragma once
 
@@ -20,7 +20,7 @@ class PrivateLine {
  public:
   enum class Role { kServer, kDealer };
   // kUnsupported names a node that is too old or cannot take that role.
-  static Result<std::unique_ptr<PrivateLine>> open(std::shared_ptr<Peer> peer, Role role, SteadyTime deadline);
+  static Result<std::unique_ptr<PrivateLine>> open(std::shared_ptr<Peer> peer, Role role, const Patience& patience);
   ~PrivateLine();
   PrivateLine(const PrivateLine&) = delete;
   PrivateLine& operator=(const PrivateLine&) = delete;

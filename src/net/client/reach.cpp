@@ -101,14 +101,23 @@ ClusterClient::Way ClusterClient::without_old(Way way) {
   return skipped == 0 ? way : way.from(skipped);
 }
 
+CancelToken::Watch ClusterClient::wake_on_cancel(const Patience& patience) {
+  return patience.cancel->watch([this] {
+    const MutexLock lock(mutex_);
+    connected_.notify_all();
+  });
+}
+
 Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patience& patience) {
   const Node& entry = cluster_.nodes[node];
+  const auto woken = wake_on_cancel(patience);
   MutexLock lock(mutex_);
   Slot& slot = peers_[node];
   if (!slot.connecting && slot.peer && slot.peer->alive()) return slot.peer;
   Patience soon = patience;
   soon.deadline = std::min(patience.deadline, deadline_in(timeout_));
-  while (slot.connecting && connected_.wait_until(lock, soon.deadline)) continue;
+  while (slot.connecting && !patience.cancelled() && connected_.wait_until(lock, soon.deadline)) continue;
+  if (slot.connecting && patience.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};
   if (slot.connecting)
     return Error{ErrorCode::kDeadlineExceeded, fmt::format("[client] node '{}' did not respond before the deadline", entry.name)};
   if (slot.peer && slot.peer->alive()) return slot.peer;

@@ -14,7 +14,7 @@ std::vector<Result<double>> measured_loads(const Cluster& cluster, Transport& tr
   std::vector<Result<double>> loads;
   for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
     const Status goes_on = control.check();
-    const auto status = goes_on ? client.status(node, deadline_in(kAnswersWithin)) : goes_on.error();
+    const auto status = goes_on ? client.status(node, {deadline_in(kAnswersWithin), control.cancel}) : goes_on.error();
     loads.push_back(status ? Result<double>(1e-6 * status->load_ppm) : status.error());
   }
   return loads;

@@ -78,9 +78,9 @@ class Surveyor {
     ClusterClient client(recorder, Cluster{.nodes = {cluster_.nodes[first]}, .links = {}});
     TIDELINE_TRY(const auto peer, client.peer(0, {deadline_in(kSurveyTimeout), cancel_}));
     // The first request opens connections along the route, which would blur the comparison of clocks.
-    if (scope_ == SurveyScope::kPaths) TIDELINE_CHECK_OK(peer->status(deadline_in(kSurveyTimeout), via));
+    if (scope_ == SurveyScope::kPaths) TIDELINE_CHECK_OK(peer->status({deadline_in(kSurveyTimeout), cancel_}, via));
     NodeReply reply{.status = {}, .sent_unix_ms = wall_ms()};
-    TIDELINE_TRY(reply.status, peer->status(deadline_in(kSurveyTimeout), via));
+    TIDELINE_TRY(reply.status, peer->status({deadline_in(kSurveyTimeout), cancel_}, via));
     reply.received_unix_ms = wall_ms();
     if (!via.empty()) return reply;
     reply.identity = recorder.identity();

@@ -164,7 +164,7 @@ TEST_F(NodesWithFolders, TheAnswerIsThereWhenItsReceiptIs) {
   const auto file = read_file(fmt::format("{}/answers-of-gateway/{:020}/output0.npy", folder_, answer->receipt->number), 1 << 20);
   ASSERT_TRUE(file) << file.error().message;
   const auto written = parse_npy(*file, "");
-  const auto fetched = client.fetch(*answer, std::chrono::seconds(10));
+  const auto fetched = client.fetch(*answer, uncancellable(deadline_in(std::chrono::seconds(10))));
   ASSERT_TRUE(written && fetched);
   const auto left = written->data.span(), right = fetched->at(0).data.span();
   EXPECT_TRUE(std::equal(left.begin(), left.end(), right.begin(), right.end()));

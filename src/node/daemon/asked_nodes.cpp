@@ -168,7 +168,7 @@ Result<AskedNodes::Said> AskedNodes::call(std::size_t branch, const TensorSet& s
         return Error{ErrorCode::kUnsupported, "[node] it is too old for its part of the plan; update it",
                      ErrorReason::kNodeTooOld};
       // Stages of earlier plans.
-      if (place_.epoch > 0) (void)peer->uninstall(place_.epoch - 1, until);
+      if (place_.epoch > 0) (void)peer->uninstall(place_.epoch - 1, {until, cancel});
       TIDELINE_CHECK_OK(peer->install(program, {until, cancel}));
       own.has_program = peer;
     }

@@ -40,7 +40,7 @@ class Authorisation : public TlsNodesTest {
                           .peer_name = "gateway",
                           .role = wire::Role::kNode,
                           .on_behalf_of = on_behalf_of},
-                         later());
+                         uncancellable(later()));
   }
 };
 
@@ -56,7 +56,7 @@ TEST_F(Authorisation, ACallerRunsAPlanOverThreeNodes) {
 TEST_F(Authorisation, AnObserverReadsStatusOnly) {
   Transport& observer = as("watcher", Role::kObserver);
   ClusterClient client(observer, cluster_);
-  const auto far = client.status(2, later());
+  const auto far = client.status(2, uncancellable(later()));
   ASSERT_TRUE(far) << far.error().message;
   EXPECT_EQ(far->name, "server");
 
@@ -75,7 +75,7 @@ TEST_F(Authorisation, AnObserverReadsStatusOnly) {
   EXPECT_TRUE(is_refused(forward_of({hop(1)}, wire::HasSegments{})));
   EXPECT_TRUE(is_refused(forward_of({hop(1), hop(2)}, wire::Ping{1})));
   EXPECT_TRUE(fails_with(upload(raw, "segment"), kDenied, "PUT_SEGMENT needs role caller"));
-  EXPECT_TRUE(fails_with((*client.peer(0))->ping(100, 0, later()), kDenied, "PING with data"));
+  EXPECT_TRUE(fails_with((*client.peer(0))->ping(100, 0, uncancellable(later())), kDenied, "PING with data"));
   EXPECT_TRUE(raw.ask<wire::Pong>(2, wire::Ping{}));
 }
 
@@ -122,8 +122,8 @@ TEST_F(Authorisation, OnlyANodeCertificateCanBeShared) {
 TEST_F(Authorisation, ForwardingKeepsTheRoleOfTheOriginator) {
   const auto peer = forwarder(as("camera", Role::kNode), "camera", "observer watcher");
   ASSERT_TRUE(peer) << peer.error().message;
-  EXPECT_TRUE((*peer)->status(later(), {hop(2)}));
-  EXPECT_TRUE(fails_with((*peer)->missing_segments({}, later()), kDenied, "'watcher' has role observer"));
+  EXPECT_TRUE((*peer)->status(uncancellable(later()), {hop(2)}));
+  EXPECT_TRUE(fails_with((*peer)->missing_segments({}, uncancellable(later())), kDenied, "'watcher' has role observer"));
 }
 
 TEST_F(Authorisation, ASecondHopMustProveThePlannedName) {

@@ -29,9 +29,10 @@ void wait_for_sigterm() {}
 
 [[maybe_unused]] Status peer_example(Transport& tcp, const Address& address, const wire::SessionId& id,
                                      const std::vector<Sha256>& hashes) {
+  const CancelToken cancel;
   const PeerOptions options{.transport = &tcp, .address = address, .session = id, .own_name = "caller"};
-  TIDELINE_TRY(const auto peer, Peer::connect(options, deadline_in(3s)));
-  TIDELINE_TRY(const auto missing, peer->missing_segments(hashes, deadline_in(3s)));
+  TIDELINE_TRY(const auto peer, Peer::connect(options, {deadline_in(3s), cancel}));
+  TIDELINE_TRY(const auto missing, peer->missing_segments(hashes, {deadline_in(3s), cancel}));
   (void)missing;
   return {};
 }

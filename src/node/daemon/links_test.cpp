@@ -96,7 +96,9 @@ TEST_F(SharedLinks, ANodeLimitsTheSessionsOfAConnection) {
 
 TEST_F(SharedLinks, ALongPollEndsWithAChangeOrWithItsNode) {
   ClusterClient watcher(*transport_, cluster_);
-  const auto watch = [&] { return watcher.watch_status(1, std::chrono::milliseconds(wire::kWatchHoldMsMax), later()); };
+  const auto watch = [&] {
+    return watcher.watch_status(1, std::chrono::milliseconds(wire::kWatchHoldMsMax), uncancellable(later()));
+  };
   ASSERT_EQ(watch().value().segments_loaded, 0U);
   add_clients(1, "gateway");
   ASSERT_EQ(watch().value().segments_loaded, 1U);

@@ -28,7 +28,7 @@ class MeasurementsTest : public NodesTest {
                                            << (options.name == "server" ? kMeasures : kFails);
     ::chmod(options.profile_program.c_str(), 0700);
   }
-  static SteadyTime later() { return deadline_in(20s); }
+  static Patience later() { return uncancellable(deadline_in(20s)); }
   std::string said(const std::string& name) const {
     std::ifstream file(folder_ + "/" + name);
     return {std::istreambuf_iterator<char>(file), {}};

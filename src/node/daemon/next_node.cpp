@@ -50,7 +50,7 @@ Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
       node.changed_.notify_all();
     }
   } connecting{*this, nullptr};
-  auto made = Peer::connect(options_, deadline);
+  auto made = Peer::connect(options_, uncancellable(deadline));
   if (!made) {
     static KeyedLogLimit failures;
     failures.log(options_.peer_name, LogLevel::kInfo,
@@ -72,7 +72,7 @@ Result<std::shared_ptr<CallLine>> NextNode::line(SteadyTime deadline) {
     line_ = nullptr;
   }
   TIDELINE_TRY(const auto peer, connected(deadline));
-  TIDELINE_TRY(auto opened, peer->open_line(deadline));
+  TIDELINE_TRY(auto opened, peer->open_line(uncancellable(deadline)));
   auto made = std::make_shared<CallLine>(core_, peer, std::move(opened));
   const std::lock_guard lock(mutex_);
   line_ = made;

@@ -247,7 +247,7 @@ TEST_F(NodesTest, AnAnswerIsKeptWhereItIsWanted) {
         EXPECT_FALSE(answer->receipt->is_written);
         EXPECT_GT(answer->receipt->number, last);
         last = answer->receipt->number;
-        const auto fetched = client.fetch(*answer, std::chrono::seconds(10));
+        const auto fetched = client.fetch(*answer, uncancellable(deadline_in(std::chrono::seconds(10))));
         ASSERT_TRUE(fetched) << fetched.error().message;
         ASSERT_EQ(fetched->size(), 1u);
         EXPECT_EQ(fetched->at(0).spec, home->outputs[0].spec);
@@ -285,7 +285,7 @@ TEST_F(NodesTest, APartOfAnAnswerIsKept) {
     ASSERT_EQ(part->outputs.size(), 1U);
     EXPECT_TRUE(is_same(part->outputs[0], whole->outputs[0]));
     ASSERT_TRUE(part->receipt);
-    const auto rest = client.fetch(*part, std::chrono::seconds(10));
+    const auto rest = client.fetch(*part, uncancellable(deadline_in(std::chrono::seconds(10))));
     ASSERT_TRUE(rest) << rest.error().message;
     ASSERT_EQ(rest->size(), 1U);
     EXPECT_TRUE(is_same(rest->at(0), whole->outputs[1]));

@@ -73,7 +73,7 @@ class NodesTest : public ::testing::Test {
   }
   wire::NodeStatus status(std::size_t i) {
     ClusterClient watcher(*transport_, cluster_);
-    return *(*watcher.peer(i))->status(deadline_in(std::chrono::seconds(10)));
+    return *(*watcher.peer(i))->status(uncancellable(deadline_in(std::chrono::seconds(10))));
   }
   // Whether `condition` comes true before long.
   static bool soon(const std::function<bool()>& condition) {

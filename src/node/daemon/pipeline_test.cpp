@@ -312,7 +312,7 @@ TEST_F(PipelineTest, ACallerReachesOnlyItsFirstNode) {
   ASSERT_TRUE(deployed) << deployed.error().message;
   EXPECT_EQ(deployed->segments_pushed, 3u);
   EXPECT_TRUE(client.run(views(), {}));
-  const auto far = client.status(2, deadline_in(5s));
+  const auto far = client.status(2, uncancellable(deadline_in(5s)));
   ASSERT_TRUE(far) << far.error().message;
   EXPECT_EQ(far->name, "server");
   EXPECT_EQ(far->segments_loaded, 1u);
@@ -320,21 +320,22 @@ TEST_F(PipelineTest, ACallerReachesOnlyItsFirstNode) {
   const auto way = *client.peer(0);
   const Peer::Path path = {{"gateway", to_string(options_[1].listen)}, {"server", to_string(options_[2].listen)}};
   const auto unknown = way->install(wire::InstallProgram{7, {{.id = 3, .segment = Sha256{}, .inputs = {"x"}, .outputs = {"y"}}}},
-                                    deadline_in(5s), path);
+                                    uncancellable(deadline_in(5s)), path);
   ASSERT_FALSE(unknown);
   EXPECT_EQ(unknown.error().code, ErrorCode::kNotFound);
   EXPECT_EQ(unknown.error().message.rfind("node server:", 0), 0u) << unknown.error().message;
-  EXPECT_TRUE(way->ping(100'000, 200'000, deadline_in(5s), path));
+  EXPECT_TRUE(way->ping(100'000, 200'000, uncancellable(deadline_in(5s)), path));
   // And it is uninstalled the same way.
   ASSERT_TRUE(deploy(client, all_on("camera")));
-  EXPECT_EQ(client.status(2, deadline_in(5s))->segments_loaded, 0u);
+  EXPECT_EQ(client.status(2, uncancellable(deadline_in(5s)))->segments_loaded, 0u);
 }
 
 TEST_F(PipelineTest, AStageGivesEachTensorOnce) {
   ClusterClient client(*transport_, cluster_);
   const auto install = [&](std::vector<std::string> outputs) {
     return (*client.peer(0))
-        ->install(wire::InstallProgram{7, {{.id = 0, .inputs = {"x"}, .outputs = std::move(outputs)}}}, deadline_in(5s));
+        ->install(wire::InstallProgram{7, {{.id = 0, .inputs = {"x"}, .outputs = std::move(outputs)}}},
+                  uncancellable(deadline_in(5s)));
   };
   EXPECT_TRUE(install({"x"}));
   const auto twice = install({"x", "x"});

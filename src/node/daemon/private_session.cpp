@@ -114,13 +114,14 @@ Status PrivateSession::reach_dealer(SteadyTime deadline) {
   if (dealer_line_ && dealer_line_->is_open()) return {};
   dealer_line_.reset();
   TIDELINE_TRY(std::shared_ptr<Peer> peer, dealer_->connected(deadline));
-  TIDELINE_TRY(dealer_line_, PrivateLine::open(std::move(peer), PrivateLine::Role::kDealer, deadline));
+  TIDELINE_TRY(dealer_line_, PrivateLine::open(std::move(peer), PrivateLine::Role::kDealer, uncancellable(deadline)));
   return {};
 }
 
 Result<twoparty::Material> PrivateSession::fetch_material(const Sha256& ticket, SteadyTime deadline) {
   TIDELINE_CHECK_OK(reach_dealer(deadline));
-  auto reply = dealer_line_->call<wire::PrivateMaterial>(wire::PrivateFetch{ticket}, {}, model_->cost.server_material, deadline);
+  auto reply = dealer_line_->call<wire::PrivateMaterial>(wire::PrivateFetch{ticket}, {}, model_->cost.server_material,
+                                                         uncancellable(deadline));
   if (reply) return twoparty::Material::decode(std::move(reply->payload));
   dealer_line_.reset();
   return std::move(reply).error();

@@ -34,7 +34,7 @@ TEST_F(SlowLink, ANewConnectionWaitsWhileTheNodeResponds) {
   ClusterClient first(*transport_, cluster_), second(*transport_, cluster_);
   ASSERT_TRUE(deploy(first, all_on("gateway")));
   slow_.delay = limits::kConnectTimeout + limits::kHeartbeatPeriod;
-  const auto status = second.status(1, deadline_in(std::chrono::seconds(60)));
+  const auto status = second.status(1, uncancellable(deadline_in(std::chrono::seconds(60))));
   EXPECT_TRUE(status) << status.error().message;
 }
 
@@ -53,7 +53,7 @@ TEST_F(SlowLink, ANewConnectionEndsWhenTheLinkIsSilent) {
   const auto peer = client.peer(0).value();
   slow_.delay = std::chrono::hours(1);
   far.is_mute = true;
-  EXPECT_EQ(peer->status(kNoDeadline).error().code, ErrorCode::kDisconnected);
+  EXPECT_EQ(peer->status(uncancellable(kNoDeadline)).error().code, ErrorCode::kDisconnected);
 }
 
 }  // namespace

@@ -143,7 +143,8 @@ TEST_F(KeptInputs, OnlyTensorsThatTheSegmentReadsAndThatMayBeEmpty) {
   wire::ProgramStage stage{.id = 0, .inputs = {"given", "kept", "more"}, .outputs = {"sum"}};
   stage.segment = extract_segment(sum.model, sum.chain, 0, sum.chain.block_count() - 1).value().hash;
   stage.kept_inputs = 1;
-  const auto installed = (*client.peer(0))->install(wire::InstallProgram{9, {stage}}, deadline_in(std::chrono::seconds(20)), {});
+  const auto installed =
+      (*client.peer(0))->install(wire::InstallProgram{9, {stage}}, uncancellable(deadline_in(std::chrono::seconds(20))), {});
   ASSERT_FALSE(installed);
   EXPECT_THAT(installed.error().message, HasSubstr("it does not read 'more'"));
 }

@@ -129,10 +129,12 @@ TEST_F(StreamOwners, OnlyTheNodesOwnCertificateListsAndEndsEveryStream) {
                                      .peer_name = "camera",
                                      .role = role,
                                      .on_behalf_of = originator},
-                                    later());
+                                    uncancellable(later()));
     ASSERT_TRUE(peer) << peer.error().message;
-    EXPECT_TRUE((*peer)->read_streams(wire::list_request(true), later())->news.listed.empty()) << name << originator;
-    EXPECT_TRUE(fails_with((*peer)->end_stream({.id = id_}, later()), ErrorCode::kPermissionDenied, "another identity"));
+    EXPECT_TRUE((*peer)->read_streams(wire::list_request(true), uncancellable(later()))->news.listed.empty())
+        << name << originator;
+    EXPECT_TRUE(
+        fails_with((*peer)->end_stream({.id = id_}, uncancellable(later())), ErrorCode::kPermissionDenied, "another identity"));
   };
   expect_no_access(as("camera"), wire::Role::kCaller, "caller", "");
   expect_no_access(as("other", trust::Role::kNode), wire::Role::kCaller, "caller", "");

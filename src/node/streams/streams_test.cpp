@@ -165,15 +165,15 @@ class StreamsTest : public NodesTest {
     const std::string program = write_task_program({.dispatch = dispatch_});
     request.program_bytes = static_cast<std::uint32_t>(program.size());
     const std::vector payload{std::as_bytes(std::span(program))};
-    return (*client.peer(0))->start_stream(request, payload, deadline_in(std::chrono::seconds(60)));
+    return (*client.peer(0))->start_stream(request, payload, uncancellable(deadline_in(std::chrono::seconds(60))));
   }
   // Reads until there are so many more, as a coordinator that comes back now and then.
   void expect_answers(std::size_t count) {
     for (std::size_t got = 0; got < count;) {
       ClusterClient client(*transport_, cluster_);
-      const auto read =
-          (*client.peer(0))
-              ->read_streams({.patience_ms = 5000, .streams = {{id_, run_, done_}}}, deadline_in(std::chrono::seconds(60)));
+      const auto read = (*client.peer(0))
+                            ->read_streams({.patience_ms = 5000, .streams = {{id_, run_, done_}}},
+                                           uncancellable(deadline_in(std::chrono::seconds(60))));
       ASSERT_TRUE(read) << read.error().message;
       ASSERT_EQ(read->news.streams.size(), 1U);
       const auto& stream = read->news.streams[0];
@@ -250,7 +250,7 @@ TEST_F(StreamsTest, EachAnswerIsThereOnceAlsoWhenThePlanChangesAndTheNodeEnds) {
   streams_->serve({"127.0.0.1", 1});
   expect_answers(20);
   ClusterClient client(*transport_, cluster_);
-  EXPECT_TRUE((*client.peer(0))->end_stream({id_, true}, deadline_in(std::chrono::seconds(20))));
+  EXPECT_TRUE((*client.peer(0))->end_stream({id_, true}, uncancellable(deadline_in(std::chrono::seconds(20)))));
   EXPECT_EQ(status(0).streams, 0U);
   // It rests, and its numbers go on.
   ASSERT_TRUE(begin(all_on("server")));
@@ -293,7 +293,7 @@ TEST_F(StreamsTest, SinksAreNotSentToANodeWithoutTheCapability) {
   wire::StartStream request{.id = id_, .task = "task", .camera = "door"};
   request.sinks.push_back({.name = "alarm"});
   ClusterClient client(*transport_, cluster_);
-  const Status started = (*client.peer(1))->start_stream(request, {}, deadline_in(std::chrono::seconds(60)));
+  const Status started = (*client.peer(1))->start_stream(request, {}, uncancellable(deadline_in(std::chrono::seconds(60))));
   ASSERT_FALSE(started);
   EXPECT_THAT(started.error().message, HasSubstr("too old to publish events itself"));
 }

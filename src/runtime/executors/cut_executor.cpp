@@ -30,7 +30,7 @@ class PendingCut final : public Executor::Pending {
     InferResponse response(std::move(answer));
     if (response.receipt && fetches_) {
       response.finished = std::chrono::steady_clock::now();
-      TIDELINE_TRY(response.outputs, client_->fetch(response, request_.timeout));
+      TIDELINE_TRY(response.outputs, client_->fetch(response, {deadline_in(request_.timeout), request_.cancel}));
     }
     return response;
   }

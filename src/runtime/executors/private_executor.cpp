@@ -175,7 +175,7 @@ Result<std::unique_ptr<PrivateLine>> PrivateExecutor::open_line(PrivateLine::Rol
     const MutexLock lock(mutex_);
     peers_[role] = peer;
   }
-  return PrivateLine::open(std::move(peer), role, timeout.deadline);
+  return PrivateLine::open(std::move(peer), role, timeout);
 }
 
 Result<std::unique_ptr<PrivateExecutor::Lines>> PrivateExecutor::connect(SteadyTime deadline, const CancelToken& cancel) {

@@ -136,8 +136,9 @@ Status GroupFromHere::fetch_features(std::vector<RunAnswer>& seen, SteadyTime de
     if (!is_asked[i]) continue;
     RunAnswer kept;
     kept.receipt = seen[i].receipt;
-    calls[i] = [device = devices_[i].get(), soon, kept = std::make_shared<const RunAnswer>(std::move(kept))](const CancelToken&) {
-      return device->fetch(*kept, soon);
+    calls[i] = [device = devices_[i].get(), soon,
+                kept = std::make_shared<const RunAnswer>(std::move(kept))](const CancelToken& stop) {
+      return device->fetch(*kept, {soon, stop});
     };
   }
   Joined joined = device_fork_.join(std::move(calls), soon, cancel);

@@ -71,9 +71,9 @@ Result<RunAnswer> GroupPart::ask(const std::vector<Tensor>& inputs, SteadyTime d
   return answer;
 }
 
-Result<RunAnswer> GroupPart::fetch(const RunAnswer& answer, SteadyTime deadline) {
+Result<RunAnswer> GroupPart::fetch(const RunAnswer& answer, const Patience& patience) {
   RunAnswer rest;
-  TIDELINE_TRY(rest.outputs, client_.fetch(answer, deadline - std::chrono::steady_clock::now()));
+  TIDELINE_TRY(rest.outputs, client_.fetch(answer, patience));
   return rest;
 }
 

@@ -37,7 +37,7 @@ class GroupPart {
   Status deploy(const CancelToken& cancel);
   Result<RunAnswer> ask(const std::vector<Tensor>& inputs, SteadyTime deadline, const CancelToken& cancel);
   // What the node has kept of that answer.
-  Result<RunAnswer> fetch(const RunAnswer& answer, SteadyTime deadline);
+  Result<RunAnswer> fetch(const RunAnswer& answer, const Patience& patience);
 
  private:
   GroupPart(const LoadedModel& model, Plan plan, const Cluster& cluster, Transport& transport, NodeShares shares);

@@ -57,7 +57,7 @@ class JoinedGroupTest : public GroupTest {
   }
   std::uint64_t requests_at(std::size_t node) {
     ClusterClient client(*transport_, cluster_);
-    return client.status(node, deadline_in(std::chrono::seconds(10)))->requests_done;
+    return client.status(node, uncancellable(deadline_in(std::chrono::seconds(10))))->requests_done;
   }
 
   std::optional<GroupModel> model_;
