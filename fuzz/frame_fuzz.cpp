@@ -8,6 +8,7 @@
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
 #include "net/wire/private_messages.h"
+#include "net/wire/reserve.h"
 #include "net/wire/stream_messages.h"
 #include "stranger.h"
 
@@ -65,7 +66,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
               MeasureModel, GetProfile, ProfilePiece>(*frame);
     check_all<PrivateOpen, PrivateCircuit, PrivateReady, PrivateDeal, PrivateFetch, PrivateMaterial, PrivateBegin, PrivateRound>(
         *frame);
-    check_all<SessionControl, WatchStatus>(*frame);
+    check_all<SessionControl, WatchStatus, Reserve>(*frame);
     check_all<OfferPieces, PiecesHeld, FetchModel, FetchProgress>(*frame);
     const auto run = decode<Run>(*frame);
     if (run) {

@@ -8,6 +8,7 @@
 #include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
+#include "net/wire/reserve.h"
 #include "net/wire/samples.h"
 
 using namespace tideline;
@@ -109,6 +110,8 @@ void write_coded_frames(const std::string& folder) {
   write_message(folder + "/frame/FETCH_PROGRESS", FetchProgress{10, false});
   write_message(folder + "/frame/SESSION", SessionControl{});
   write_message(folder + "/frame/WATCH_STATUS", WatchStatus{250});
+  write_message(folder + "/frame/RESERVE",
+                Reserve{.path = {"server"}, .stages = {{1, {500'000, 100, 10, 20}}, {3, {}}}, .claim = FleetClaim{}});
   NodeStatus status{.name = "server", .version = "0.1.0", .engine = "ONNX Runtime"};
   add_sample_health(status);
   write_message(folder + "/frame/NODE_STATUS-health", status);

@@ -324,6 +324,29 @@ TEST_F(Mixes, SharesAreKeptOrRefusedByName) {
   });
 }
 
+TEST_F(Mixes, SharesChangeOnAndBehindNodesWithoutAccounts) {
+  const auto on_server = [](std::uint32_t ppm) { return NodeShares{{"server", {.compute_ppm = ppm}}}; };
+  for (std::size_t old = 0; old < kNames.size(); ++old) {
+    std::array<Kind, 3> kinds{};
+    kinds[old] = &kA4bb1722;
+    SCOPED_TRACE("nodes: " + describe(kinds));
+    mix(kinds);
+    ClusterClient client(*transport_, cluster_), other(*transport_, cluster_);
+    const auto fits = [&](ClusterClient& caller, std::uint32_t ppm) {
+      return caller.deploy(*model_, chain_, plan(), CancelToken(), {}, on_server(ppm)).has_value();
+    };
+    ASSERT_TRUE(fits(client, 900'000));
+    EXPECT_TRUE(client.reserve(on_server(400'000), CancelToken()).value());
+    EXPECT_TRUE(fits(other, 600'000));
+    EXPECT_FALSE(fits(other, 900'000));
+    EXPECT_FALSE(client.reserve({}, CancelToken()).value()) << "only an installation ends a share there";
+    client.yield_shares(on_server(400'000));
+    EXPECT_TRUE(fits(other, 900'000));
+    expect_right(client.run(views(), {}));
+    expect_known_frames_only();
+  }
+}
+
 // Nodes up to the exit must know gates; what stands behind it is not even told of them.
 TEST_F(Mixes, RequestsLeaveEarlyInFrontOfOldNodes) {
   const std::string config = folder_ + "/model.yaml";

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include <fmt/format.h>
+
 #include "control/coordinator/node_cameras.h"
 
 #include "runtime/pipeline/queue_feed.h"
@@ -16,6 +18,17 @@ std::vector<TaskRunner::SourcePlan> ways_from(std::size_t source, std::vector<Ta
   return ways;
 }
 
+// It is the same after an edit of the task, and for the fleet's next coordinator.
+TaskAccount account_for(const TaskRunner::Setup& setup, std::size_t source, const Cluster& cluster) {
+  const std::string& node = cluster.nodes[setup.task.sources[source].node].name;
+  TaskAccount account{wire::account_named(fmt::format("{} {} {} {}", setup.fleet, source, node, setup.task.name))};
+  if (setup.term)
+    account.claim = [term = setup.term](Peer& peer, const Patience& patience) {
+      return term->claim_for(peer.name(), peer, patience);
+    };
+  return account;
+}
+
 }  // namespace
 
 bool TaskRunner::SourcePlan::operator==(const SourcePlan& other) const {
@@ -26,15 +39,15 @@ bool TaskRunner::SourcePlan::operator==(const SourcePlan& other) const {
   return decided(*this) == decided(other);
 }
 
-TaskRunner::TaskRunner(Setup setup) : setup_(std::move(setup)) {
+TaskRunner::TaskRunner(Setup setup, const Cluster& cluster) : setup_(std::move(setup)) {
   for (std::size_t i = 0; i < setup_.task.sources.size() && !setup_.cameras; ++i)
     sources_.push_back(std::make_shared<TaskSource>(setup_.task, i, setup_.loaded, setup_.inputs, setup_.feed, setup_.transport,
                                                     setup_.fails_over, setup_.crops, setup_.tile_pool, setup_.loss_check,
-                                                    setup_.sink.fell_short));
+                                                    setup_.sink.fell_short, account_for(setup_, i, cluster)));
 }
 
 Result<std::shared_ptr<TaskRunner>> TaskRunner::deploy(Setup setup, const Change& first, const CancelToken& cancel) {
-  std::shared_ptr<TaskRunner> runner(new TaskRunner(std::move(setup)));
+  std::shared_ptr<TaskRunner> runner(new TaskRunner(std::move(setup), *first.cluster));
   TIDELINE_CHECK_OK(runner->change({.ways = first.ways, .cluster = first.cluster, .fitted = first.fitted}, cancel));
   return runner;
 }

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "control/coordinator/fleet_term.h"
 #include "control/coordinator/held_model.h"
 #include "control/coordinator/task_cameras.h"
 #include "control/tasks/task_source.h"
@@ -55,6 +56,7 @@ class TaskRunner {
     std::shared_ptr<TilePool> tile_pool = nullptr;    // the same
     std::shared_ptr<LossCheck> loss_check = nullptr;  // of a task with `max_loss`
     std::uint64_t fleet = 0;                          // as in wire::Urgency
+    std::shared_ptr<FleetTerm> term = nullptr;        // fences changes of its reservations; may be null
   };
   struct Change {
     std::vector<SourcePlan> ways;
@@ -99,7 +101,7 @@ class TaskRunner {
   void drain();
 
  private:
-  explicit TaskRunner(Setup setup);
+  TaskRunner(Setup setup, const Cluster& cluster);
   Status deploy_source(std::size_t source, const std::vector<SourcePlan>& ways, const Change& change, const CancelToken& cancel);
 
   const Setup setup_;

@@ -90,7 +90,7 @@ void share_link(wire::Share& share, double bytes_per_s, double total_bytes_per_s
 Nanos timeout_of(const FleetTask& task) { return std::chrono::duration_cast<Nanos>(task.deadline) + kGrace; }
 
 TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, bool fails_over, std::shared_ptr<TilePool> tiles,
-                             std::shared_ptr<LossCheck> loss_check, std::function<void()> on_shortfall) {
+                             std::shared_ptr<LossCheck> loss_check, std::function<void()> on_shortfall, TaskAccount account) {
   Features source;
   source.set(Feature::kMixedSources, task.frames.kind == FrameOrigin::Kind::kListen);
   source.set(Feature::kCrops, task.frames.kind == FrameOrigin::Kind::kCrops);
@@ -106,7 +106,8 @@ TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, b
                     .tile_sharing =
                         task.stealing ? TileSharing{.pool = std::move(tiles), .gateway = task.stealing->gateway} : TileSharing(),
                     .policy = {.kept_blocks = task.keep_on_source},
-                    .loss_check = std::move(loss_check)},
+                    .loss_check = std::move(loss_check),
+                    .account = std::move(account)},
           .dispatch = std::move(dispatching),
           .warm_up = InferRequest{.inputs = borrow_inputs(inputs.values.front()), .timeout = timeout_of(task)}};
 }
@@ -236,7 +237,7 @@ NodeShares shares_of(const Fleet& fleet, const FleetProfiles& profiles, const Fl
 TaskSource::TaskSource(FleetTask task, std::size_t source, const LoadedModel& loaded, const ModelInputs& inputs,
                        std::shared_ptr<FrameFeed> feed, Transport& transport, bool fails_over, std::shared_ptr<CropFeed> crops,
                        std::shared_ptr<TilePool> tile_pool, std::shared_ptr<LossCheck> loss_check,
-                       std::function<void()> on_shortfall)
+                       std::function<void()> on_shortfall, TaskAccount account)
     : task_(std::move(task)),
       source_(source),
       inputs_(inputs),
@@ -246,7 +247,8 @@ TaskSource::TaskSource(FleetTask task, std::size_t source, const LoadedModel& lo
       embedded_(has_private_crops(task_) && features_of(loaded).has(Feature::kNodeGates) ? EmbeddedNode::start({})
                                                                                          : std::unique_ptr<EmbeddedNode>()),
       host_(loaded, embedded_ && *embedded_ ? (*embedded_)->transport() : transport,
-            host_options(task_, inputs, fails_over, std::move(tile_pool), std::move(loss_check), std::move(on_shortfall))),
+            host_options(task_, inputs, fails_over, std::move(tile_pool), std::move(loss_check), std::move(on_shortfall),
+                         std::move(account))),
       events_(inputs.publisher ? event_source_of(task_, "", signature_of(loaded)) : EventSource()) {}
 
 Status TaskSource::deploy(std::vector<PlanRoute> plans, DispatchTerms terms, bool is_lowered, const Cluster& cluster,

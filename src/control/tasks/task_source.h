@@ -98,7 +98,7 @@ class TaskSource : public std::enable_shared_from_this<TaskSource> {
   TaskSource(FleetTask task, std::size_t source, const LoadedModel& loaded, const ModelInputs& inputs,
              std::shared_ptr<FrameFeed> feed, Transport& transport, bool fails_over, std::shared_ptr<CropFeed> crops = nullptr,
              std::shared_ptr<TilePool> tile_pool = nullptr, std::shared_ptr<LossCheck> loss_check = nullptr,
-             std::function<void()> on_shortfall = {});
+             std::function<void()> on_shortfall = {}, TaskAccount account = {});
 
   // TaskHost::apply() for these plans. The source decides whether frames may be dropped, which more of them may while
   // `is_lowered`, when less than its rate is guaranteed. `cluster`: with addresses that work from here.

@@ -45,6 +45,14 @@ struct DeployReport {
 // Nodes keep to them where others have shares too; kOverloaded when together they are more than there is.
 using NodeShares = std::map<std::string, wire::Share, std::less<>>;
 
+// The clients of one account are one task to a node: its queue counts them together, and it reserves only the largest of their
+// shares, on which all of them draw (docs/internals/protocol.md#shares).
+struct TaskAccount {
+  std::uint64_t id = 0;  // 0: the client has an account of its own
+  // A coordinator's claim at that node, which fences changes of the reservation. May be empty.
+  std::function<Result<std::optional<wire::FleetClaim>>(Peer&, const Patience&)> claim = {};
+};
+
 // A plan as its nodes know it. Another caller at the same source installs it without the model, where the segments are by then.
 struct PlanParts {
   std::vector<wire::StartStream::Part> parts;
@@ -77,7 +85,7 @@ class ClusterClient {
   // `timeout` for a node's first word. `transport` must outlive the client. `on_behalf_of`: as in PeerOptions, for a node that
   // runs a caller's stream.
   ClusterClient(Transport& transport, const Cluster& cluster, Nanos timeout = limits::kRequestDeadlineDefault,
-                std::string on_behalf_of = {});
+                std::string on_behalf_of = {}, TaskAccount account = {});
   ~ClusterClient();
 
   // May be empty.
@@ -92,6 +100,12 @@ class ClusterClient {
   Result<DeployReport> deploy(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                               const Progress& progress, const NodeShares& shares = {}, const std::vector<GatedExit>& exits = {},
                               const std::vector<GatedCache>& caches = {}, std::uint16_t sent = 0);
+  // Gives the deployed plan other shares, with one message to each node. False: it has to be deployed again, because a node has
+  // lost it or is too old for this change. After a refusal it keeps no more than before, and no more than `shares`.
+  Result<bool> reserve(const NodeShares& shares, const CancelToken& cancel);
+  // For a client whose successor was refused these shares: it keeps no more than those, and none on a node without accounts.
+  // Takes about a second at most.
+  void yield_shares(const NodeShares& successor);
   // For a client that has been replaced: frees its shares now, and not after its last request. Takes about a second at most.
   // `may_get_requests`: frames may still be waiting for it. Otherwise an idle client does nothing, since it is about to end.
   void release_shares(bool may_get_requests = false);
@@ -229,6 +243,17 @@ class ClusterClient {
   // Installs it, and gives later requests to it.
   Status take_over(const std::shared_ptr<Deployed>& next, const Patience& patience);
   class Turn;
+  // These four are in reservation.cpp, and need the plan's turn. What a node without accounts is told:
+  enum class OnOldNodes : std::uint8_t { kExactly, kNearest, kNothing };
+  using StageShare = std::function<wire::Share(const wire::ProgramStage&)>;
+  Status send_shares(std::uint64_t epoch, Deployed::Part& part, const StageShare& share, OnOldNodes rule,
+                     const Patience& patience);
+  // The adapter for such nodes. `wanted` becomes what the node has.
+  Status install_shares(const Deployed::Part& part, wire::Reserve& wanted, OnOldNodes rule, const Patience& patience);
+  Result<bool> change_shares(Deployed& plan, const NodeShares& shares, const Patience& patience);
+  // No stage keeps more than `most`. `is_replaced`: by a plan of this session that has those shares, and must keep them.
+  void limit_shares(Deployed& plan, const NodeShares& most, OnOldNodes rule, bool is_replaced = false);
+  NodeShares shares_in(const Deployed& plan);
   Result<RunAnswer> answer_to(Ticket& ticket);
   // Installs the ticket's plan again, unless another request has done so since, or a later plan has taken over.
   Status put_back(const Ticket& ticket);
@@ -243,6 +268,7 @@ class ClusterClient {
   Cluster cluster_;
   const Nanos timeout_;
   const std::string on_behalf_of_;
+  const TaskAccount account_;
   std::vector<Way> ways_;  // the shortest routes, by node; empty where the cluster's routes do not lead
   wire::SessionId session_;
   std::uint64_t epochs_ = 0;  // of the deploying thread

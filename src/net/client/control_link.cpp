@@ -23,6 +23,11 @@ constexpr std::chrono::seconds kControlReceiveTimeout{1};
 // A node that floods its connection must not suspend its own supervision. The next tick reads on.
 constexpr int kControlFramesAtOnce = 1024;
 
+Error unanswered(const Patience& patience) {
+  if (patience.cancelled()) return {ErrorCode::kCancelled, "[peer] interrupted"};
+  return {ErrorCode::kDeadlineExceeded, "it did not respond before the deadline"};
+}
+
 }  // namespace
 
 struct ControlThreads {
@@ -113,35 +118,45 @@ void ControlLink::send(std::uint64_t id, const Message& message) {
   if (!is_sent) channel_->shutdown();
 }
 
-Status ControlLink::attach(Session& session, const Patience& patience) {
+template <class Message>
+std::optional<Status> ControlLink::ask(const Message& message, const Patience& patience) {
   const SteadyTime deadline = std::min(patience.deadline, deadline_in(limits::kTransferTimeout));
-  std::optional<CancelToken::Watch> woken;
-  if (patience.cancel != nullptr)
-    woken.emplace(patience.cancel->source(), [this] {
-      const MutexLock lock(mutex_);
-      replied_.notify_all();
-    });
-  // Allocated first: once the node has accepted, nothing may throw.
-  std::set<Session*> added{&session};
+  const auto woken = patience.cancel->watch([this] {
+    const MutexLock lock(mutex_);
+    replied_.notify_all();
+  });
   begin_wait();
   const Peer::Waiting waiting(this);
   MutexLock lock(mutex_);
   const std::uint64_t id = ++last_id_;
   const auto awaited = replies_.try_emplace(id).first;
   lock.unlock();
-  send(id, wire::SessionControl{SessionAction::kAttach, session.id()});
+  send(id, message);
   lock.lock();
   while (!awaited->second && !stalled_.cancelled() && !patience.cancelled() && replied_.wait_until(lock, deadline)) continue;
-  std::optional<Status> reply = std::move(awaited->second);
-  replies_.erase(awaited);
+  if (!awaited->second) check();
+  return std::move(replies_.extract(awaited).mapped());
+}
+
+Status ControlLink::attach(Session& session, const Patience& patience) {
+  // Allocated first: once the node has accepted, nothing may throw.
+  std::set<Session*> added{&session};
+  std::optional<Status> reply = ask(wire::SessionControl{SessionAction::kAttach, session.id()}, patience);
+  MutexLock lock(mutex_);
   if (ended_.cancelled()) return Error{ErrorCode::kDisconnected, "it stopped responding"};
   if (reply && *reply) sessions_.merge(added);
   if (reply) return std::move(*reply);
   lock.unlock();
   send(0, wire::SessionControl{SessionAction::kDetach, session.id()});
-  check();
-  if (patience.cancelled()) return Error{ErrorCode::kCancelled, "[peer] interrupted"};
-  return Error{ErrorCode::kDeadlineExceeded, "it did not respond before the deadline"};
+  return unanswered(patience);
+}
+
+Status ControlLink::reserve(const wire::Reserve& request, const Patience& patience) {
+  // An invalid share must not end the link of all sessions.
+  std::vector<std::byte> meta;
+  TIDELINE_CHECK_OK(wire::encode(request, meta));
+  if (std::optional<Status> reply = ask(request, patience)) return std::move(*reply);
+  return ended_.cancelled() ? Error{ErrorCode::kDisconnected, "it stopped responding"} : unanswered(patience);
 }
 
 void ControlLink::detach(Session& session) {

@@ -49,6 +49,8 @@ class ControlLink {
 
   // One round trip. The node refuses what it would refuse in HELLO. REQUIRES: is_shared().
   Status attach(Session& session, const Patience& patience);
+  // One round trip. REQUIRES: the node has wire::kCapAccounts.
+  Status reserve(const wire::Reserve& request, const Patience& patience);
   // Ends the session at the node. Does nothing the second time.
   void detach(Session& session);
   void cancel(const wire::SessionId& session, std::uint64_t request_id);
@@ -89,6 +91,9 @@ class ControlLink {
   // A failure ends the connection.
   template <class Message>
   void send(std::uint64_t id, const Message& message);
+  // Sends it, and waits for PONG or ERROR. Nothing: neither has come in time.
+  template <class Message>
+  std::optional<Status> ask(const Message& message, const Patience& patience);
   // These return false when the link is to end.
   bool read_frames(Nanos wait);
   bool take_frame(const Frame& frame);

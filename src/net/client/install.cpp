@@ -16,29 +16,9 @@
 namespace tideline {
 namespace {
 
-// A silent link must not hold up the change of plan. The shares behind it end with their requests.
-constexpr std::chrono::seconds kReleaseTimeout{1};
-
-// What becomes of `share` when its session needs only `needed`. A running stage cannot give a share up, so it keeps the smallest.
-wire::Share replaced_by(wire::Share share, const wire::Share& needed) {
-  if (share.compute_ppm > 0) share.compute_ppm = std::max<std::uint32_t>(1, needed.compute_ppm);
-  if (share.link_bytes_per_s > 0) {
-    share.link_bytes_per_s = std::max<std::uint64_t>(1, needed.link_bytes_per_s);
-    if (needed.link_bytes_per_s > 0) share.link_total_bytes_per_s = needed.link_total_bytes_per_s;
-  }
-  if (needed.burst_ms > 0 && share != wire::Share{}) share.burst_ms = needed.burst_ms;
-  return share;
-}
-
-bool has_share(const wire::ProgramStage& stage) { return stage.share != wire::Share{}; }
-
-bool codes_video(const wire::ProgramStage& stage) { return is_scaled_video(stage.codec_in) || is_scaled_video(stage.codec_out); }
-
-// A stage that has no share of a kind cannot get one later, nor give it up.
-bool differs_only_in_amounts(wire::ProgramStage stage, const wire::ProgramStage& other) {
-  const wire::Share share = std::exchange(stage.share, other.share);
-  return stage == other && (share.compute_ppm > 0) == (other.share.compute_ppm > 0) &&
-         (share.link_bytes_per_s > 0) == (other.share.link_bytes_per_s > 0);
+bool is_same_but_for_share(wire::ProgramStage stage, const wire::ProgramStage& other) {
+  stage.share = other.share;
+  return stage == other;
 }
 
 bool keeps_answer(const wire::ProgramStage& stage) { return stage.keeps_answer; }
@@ -266,85 +246,17 @@ class ClusterClient::Turn {
   // What is on the nodes is not what it was.
   void has_changed() { has_changed_ = true; }
 
-  // Whether `next` is the present plan with other shares, and installing it would restart a video stream.
-  bool can_change_shares(const Deployed& next) const {
+  // Whether `next` is the present plan with other shares.
+  bool changes_only_shares(const Deployed& next) const {
     const auto is_alike = [](const Deployed::Part& part, const Deployed::Part& other) {
-      return part.way.via == other.way.via && std::ranges::equal(part.stages, other.stages, differs_only_in_amounts);
+      return part.way.via == other.way.via && std::ranges::equal(part.stages, other.stages, is_same_but_for_share);
     };
-    const auto has_video = [](const Deployed::Part& part) { return std::ranges::any_of(part.stages, codes_video); };
-    return std::ranges::any_of(next.parts, has_video) && next.variant == plan_->variant &&
+    return next.variant == plan_->variant && next.outputs == plan_->outputs &&
            std::ranges::equal(plan_->parts, next.parts, is_alike) &&
            !std::ranges::equal(plan_->parts, next.parts, {}, &Deployed::Part::stages, &Deployed::Part::stages);
   }
-  // The running stages stay, with their encoder and decoder. After an error they keep their shares too.
-  Status change_shares(const Deployed& next, const Patience& patience) {
-    Status changed = announce_shares(next, patience);
-    if (!changed) {
-      (void)announce_shares(*plan_, uncancellable(deadline_in(limits::kConnectTimeout)));
-      return changed;
-    }
-    for (std::size_t i = 0; i < next.parts.size(); ++i) plan_->parts[i].stages = next.parts[i].stages;
-    return {};
-  }
-
-  // Frees the shares that `next` has not taken over, although requests are still running under this plan.
-  void release_shares(const Deployed& next) {
-    const SteadyTime deadline = deadline_in(kReleaseTimeout);
-    for (Deployed::Part part : plan_->parts) {
-      const wire::Share needed = share_beside(part, next);
-      const auto is_left_over = [&](const wire::ProgramStage& stage) {
-        return (stage.share.compute_ppm > 0 && needed.compute_ppm == 0) ||
-               (stage.share.link_bytes_per_s > 0 && needed.link_bytes_per_s == 0);
-      };
-      if (std::ranges::none_of(part.stages, is_left_over)) continue;
-      for (wire::ProgramStage& stage : part.stages) stage.share = replaced_by(stage.share, needed);
-      const Deployed carrier = carrier_of({std::move(part)});
-      if (!client_.install(carrier, uncancellable(deadline))) return;
-      client_.uninstall(carrier);
-    }
-  }
-  // From its next installation on, the plan reserves no more than `next` would. So two sessions that exchange capacity never wait
-  // for each other.
-  void limit_shares(const Deployed& next) {
-    for (Deployed::Part& part : plan_->parts)
-      for (wire::ProgramStage& stage : part.stages) {
-        const wire::Share limit = replaced_by(stage.share, share_beside(part, next));
-        stage.share.compute_ppm = std::min(stage.share.compute_ppm, limit.compute_ppm);
-        stage.share.link_bytes_per_s = std::min(stage.share.link_bytes_per_s, limit.link_bytes_per_s);
-      }
-  }
-  Status announce_shares(const Deployed& plan, const Patience& patience) {
-    const Deployed carrier = carrier_of(plan.parts);
-    Status installed = client_.install(carrier, patience);
-    client_.uninstall(carrier);
-    return installed;
-  }
 
  private:
-  // What `plan` reserves on the node of `part`.
-  static wire::Share share_beside(const Deployed::Part& part, const Deployed& plan) {
-    wire::Share most;
-    for (const Deployed::Part& other : plan.parts) {
-      if (other.way.destination() != part.way.destination()) continue;
-      for (const wire::ProgramStage& stage : other.stages)
-        most = {.compute_ppm = std::max(most.compute_ppm, stage.share.compute_ppm),
-                .burst_ms = std::max(most.burst_ms, stage.share.burst_ms),
-                .link_bytes_per_s = std::max(most.link_bytes_per_s, stage.share.link_bytes_per_s),
-                .link_total_bytes_per_s = std::max(most.link_total_bytes_per_s, stage.share.link_total_bytes_per_s)};
-    }
-    return most;
-  }
-  // All stages of a session have the share that was installed last. Copies without video carry it, in an epoch before all plans.
-  static Deployed carrier_of(std::vector<Deployed::Part> parts) {
-    Deployed carrier;
-    carrier.parts = std::move(parts);
-    for (Deployed::Part& part : carrier.parts)
-      for (wire::ProgramStage& stage : part.stages)
-        for (Codec* codec : {&stage.codec_in, &stage.codec_out})
-          if (is_scaled_video(*codec)) *codec = {};
-    return carrier;
-  }
-
   ClusterClient& client_;
   const std::shared_ptr<Deployed> plan_;
   bool is_mine_ = false;
@@ -361,15 +273,31 @@ Status ClusterClient::put_back(const Ticket& ticket) {
   return {};
 }
 
-void ClusterClient::release_shares(bool may_get_requests) {
+Result<bool> ClusterClient::reserve(const NodeShares& shares, const CancelToken& cancel) {
   MutexLock lock(mutex_);
   const std::shared_ptr<Deployed> plan = deployed_;
-  if (!plan || (plan->running == 0 && !may_get_requests)) return;
+  lock.unlock();
+  if (!plan) return false;
+  const Patience patience(kNoDeadline, cancel);
+  Turn turn(*this, plan);
+  TIDELINE_CHECK_OK(turn.take(patience, std::nullopt));
+  return change_shares(*plan, shares, patience);
+}
+
+void ClusterClient::yield_shares(const NodeShares& successor) {
+  MutexLock lock(mutex_);
+  const std::shared_ptr<Deployed> plan = deployed_;
   lock.unlock();
   Turn turn(*this, plan);
-  if (!turn.take(uncancellable(deadline_in(kReleaseTimeout)), std::nullopt)) return;
-  turn.release_shares({});
-  turn.limit_shares({});
+  if (plan && turn.take(uncancellable(deadline_in(kReleaseTimeout)), std::nullopt))
+    limit_shares(*plan, successor, OnOldNodes::kNothing);
+}
+
+void ClusterClient::release_shares(bool may_get_requests) {
+  MutexLock lock(mutex_);
+  if (!deployed_ || (deployed_->running == 0 && !may_get_requests)) return;
+  lock.unlock();
+  yield_shares({});
 }
 
 void ClusterClient::uninstall(const Deployed& deployed) {
@@ -505,17 +433,20 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
     return {};
   };
   // A node has one share for a session, the one installed last. A request that put the old plan back would restore the old share.
-  const auto has_shares = [](const Deployed::Part& part) { return std::ranges::any_of(part.stages, has_share); };
-  if (before && std::ranges::any_of(before->parts, has_shares)) TIDELINE_CHECK_OK(take_turn());
-  if (turn && turn->can_change_shares(*next)) return turn->change_shares(*next, patience);
+  const NodeShares shares = shares_in(*next);
+  if (before && !(shares.empty() && shares_in(*before).empty())) TIDELINE_CHECK_OK(take_turn());
+  if (turn && turn->changes_only_shares(*next)) {
+    // The running stages stay, with their caches, encoder and decoder.
+    TIDELINE_TRY(const bool is_changed, change_shares(*before, shares, patience));
+    if (is_changed) return {};
+  }
   Status installed = install(*next, patience);
   if (!installed && is_share_refused(installed.error()) && before) {
     // Uninstalling its stages would take the running plan along, so the next attempt replaces them.
     --epochs_;
-    if (turn) {
-      turn->limit_shares(*next);
-      (void)turn->announce_shares(*before, uncancellable(deadline_in(limits::kConnectTimeout)));
-    }
+    limit_shares(*next, {}, OnOldNodes::kExactly);
+    // So two tasks that exchange capacity never wait for each other.
+    if (turn) limit_shares(*before, shares, OnOldNodes::kNearest);
     return installed;
   }
   if (!installed && installed.error().code == ErrorCode::kOverloaded && before) {
@@ -529,12 +460,8 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
       Status restored = install(*before, uncancellable(kNoDeadline));
       if (!restored && restored.error().code == ErrorCode::kOverloaded) {
         // Another session has taken its shares meanwhile. Its requests can run without them until the next attempt.
-        Deployed unreserved;
-        unreserved.epoch = before->epoch;
-        unreserved.parts = before->parts;
-        for (Deployed::Part& part : unreserved.parts)
-          for (wire::ProgramStage& stage : part.stages) stage.share = {};
-        restored = install(unreserved, uncancellable(kNoDeadline));
+        limit_shares(*before, {}, OnOldNodes::kNearest);
+        restored = install(*before, uncancellable(kNoDeadline));
       }
       if (!restored) {
         const MutexLock lock(mutex_);
@@ -558,7 +485,7 @@ Status ClusterClient::take_over(const std::shared_ptr<Deployed>& next, const Pat
       idle = before->running == 0 && retired_.size() == 1;
     }
   }
-  if (turn && !idle) turn->release_shares(*next);
+  if (turn && !idle) limit_shares(*before, shares, OnOldNodes::kNearest, true);
   turn.reset();
   if (idle) uninstall_retired();
   return {};

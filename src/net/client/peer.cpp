@@ -377,6 +377,13 @@ Result<wire::ProgramInstalled> Peer::install(const wire::InstallProgram& program
   return ask<wire::ProgramInstalled>(program, {}, patience, via);
 }
 
+Status Peer::reserve(wire::Reserve request, const Patience& patience) {
+  if (!knows(wire::kCapAccounts)) return node_too_old(name_, "to change a reservation; update it");
+  request.session = options_.session;
+  const Status reserved = control_->reserve(request, patience);
+  return reserved ? reserved : explain(reserved.error());
+}
+
 Result<wire::Uninstalled> Peer::uninstall(std::uint64_t epoch, const Patience& patience, const Path& via) {
   return ask<wire::Uninstalled>(wire::Uninstall{epoch}, {}, patience, via);
 }

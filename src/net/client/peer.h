@@ -30,6 +30,7 @@
 #include "net/transport/channel.h"
 #include "net/transport/transport.h"
 #include "net/wire/messages.h"
+#include "net/wire/reserve.h"
 #include "net/wire/stream_messages.h"
 
 namespace tideline {
@@ -89,6 +90,8 @@ class Peer {
                       const std::vector<ByteRange>& tensors = {});
   Result<wire::Installed> install(const wire::Install& install, const Patience& patience, const Path& via = {});
   Result<wire::ProgramInstalled> install(const wire::InstallProgram& program, const Patience& patience, const Path& via = {});
+  // For this session, and without a new connection. kUnsupported if a node on the path is too old.
+  Status reserve(wire::Reserve request, const Patience& patience);
   // Forgets the session's stages there up to and with `epoch`.
   Result<wire::Uninstalled> uninstall(std::uint64_t epoch, const Patience& patience, const Path& via = {});
   Result<wire::NodeStatus> status(const Patience& patience, const Path& via = {});

@@ -21,16 +21,6 @@
 namespace tideline {
 namespace {
 
-// What a stage does decides what of its node's share it has.
-wire::Share share_of(const NodeShares& shares, const std::string& node, const wire::ProgramStage& stage) {
-  const auto found = shares.find(node);
-  if (found == shares.end()) return {};
-  wire::Share share = found->second;
-  if (!stage.segment && stage.gates.empty()) share.compute_ppm = 0;
-  if (!stage.calls) share.link_bytes_per_s = share.link_total_bytes_per_s = 0;
-  return share.compute_ppm == 0 && share.link_bytes_per_s == 0 ? wire::Share{} : share;
-}
-
 std::vector<std::string> names_of(const Cut& cut) {
   std::vector<std::string> names;
   for (const TensorSpec& tensor : cut.tensors) names.push_back(tensor.name);

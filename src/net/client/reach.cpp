@@ -32,13 +32,15 @@ ClusterClient::Way ClusterClient::extended(Way way, const Link& link) const {
   return way;
 }
 
-ClusterClient::ClusterClient(Transport& transport, const Cluster& cluster, Nanos timeout, std::string on_behalf_of)
+ClusterClient::ClusterClient(Transport& transport, const Cluster& cluster, Nanos timeout, std::string on_behalf_of,
+                             TaskAccount account)
     : transport_(transport),
       cluster_(cluster),
       timeout_(timeout),
       on_behalf_of_(std::move(on_behalf_of)),
+      account_(std::move(account)),
       ways_(cluster.nodes.size()),
-      session_(wire::random_session_id()),
+      session_(wire::new_session_in(account_.id)),
       peers_(cluster.nodes.size()),
       has_own_address_(cluster.nodes.size(), false),
       passes_on_(cluster.nodes.size(), PassesOn::kUnknown) {

@@ -11,6 +11,13 @@ inline Bytes work_bytes(const TensorSpec& input) {
   return bytes ? *bytes : 0;
 }
 
+// What a stage does decides which of its node's shares it has.
+wire::Share share_of(const NodeShares& shares, const std::string& node, const wire::ProgramStage& stage);
+inline bool has_share(const wire::ProgramStage& stage) { return stage.share != wire::Share{}; }
+
+// A silent link must not hold up the change of plan. The shares behind it end with their requests.
+inline constexpr std::chrono::seconds kReleaseTimeout{1};
+
 // This program has read the output section and tried it on the model's shapes: a node that does not take it is probably of an
 // earlier version. The words are those of output/ at that node.
 Error explain_old_steps(Error error);

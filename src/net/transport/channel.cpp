@@ -10,6 +10,7 @@
 #include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
+#include "net/wire/reserve.h"
 #include "net/wire/stream_messages.h"
 
 namespace tideline {
@@ -354,6 +355,7 @@ TIDELINE_CHANNEL_MESSAGE(Pong);
 TIDELINE_CHANNEL_MESSAGE(Goodbye);
 TIDELINE_CHANNEL_MESSAGE(SessionControl);
 TIDELINE_CHANNEL_MESSAGE(WatchStatus);
+TIDELINE_CHANNEL_MESSAGE(Reserve);
 TIDELINE_CHANNEL_MESSAGE(HasSegments);
 TIDELINE_CHANNEL_MESSAGE(SegmentsMissing);
 TIDELINE_CHANNEL_MESSAGE(PutSegment);

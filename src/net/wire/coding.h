@@ -12,6 +12,7 @@
 #include "net/wire/cache_rule.h"
 #include "net/wire/codec.h"
 #include "net/wire/messages.h"
+#include "net/wire/stream_messages.h"
 
 namespace tideline::wire {
 
@@ -63,6 +64,15 @@ void visit_share(Codec& codec, Ref<Codec, Share> share, bool calls) {
                                             : calls && share.link_bytes_per_s <= share.link_total_bytes_per_s,
                 "has a share of no link, or more than there is");
   codec.require(share.link_total_bytes_per_s <= limits::kShareLinkBytesMax, "has a link speed out of range");
+}
+
+template <class Codec>
+void visit_claim(Codec& codec, Ref<Codec, FleetClaim> claim) {
+  codec.hash(claim.fleet);
+  codec.number(claim.term);
+  codec.number(claim.holder);
+  codec.number(claim.uptime_ms);
+  codec.require(claim.term > 0, "has a claim without a term");
 }
 
 // Any bits that are a number within the ends.

@@ -120,6 +120,7 @@ std::string_view to_string(FrameType type) {
     case FrameType::kGoodbye: return "GOODBYE";
     case FrameType::kSession: return "SESSION";
     case FrameType::kWatchStatus: return "WATCH_STATUS";
+    case FrameType::kReserve: return "RESERVE";
     case FrameType::kHasSegments: return "HAS_SEGMENTS";
     case FrameType::kSegmentsMissing: return "SEGMENTS_MISSING";
     case FrameType::kPutSegment: return "PUT_SEGMENT";

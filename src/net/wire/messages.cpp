@@ -10,6 +10,7 @@
 #include "net/wire/coding.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
+#include "net/wire/reserve.h"
 
 namespace tideline::wire {
 
@@ -424,6 +425,7 @@ std::uint64_t capabilities_for(FrameType type) {
     case FrameType::kCredit:
     case FrameType::kHireWorkers: return kCapFlow;  // HIRE_WORKERS came with it and has no bit of its own
     case FrameType::kGetAnswer: return kCapAnswers;
+    case FrameType::kReserve: return kCapAccounts;
     case FrameType::kOfferPieces: return kCapPieces;
     case FrameType::kFetchModel: return kCapFetch;
     case FrameType::kSession:

@@ -99,6 +99,7 @@ enum class FrameType : std::uint16_t {
   kGoodbye = 4,
   kSession = 5,  // these two: net/wire/link_messages.h
   kWatchStatus = 6,
+  kReserve = 7,  // net/wire/reserve.h
   kHasSegments = 16,
   kSegmentsMissing = 17,
   kPutSegment = 18,

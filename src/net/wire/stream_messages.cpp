@@ -58,15 +58,6 @@ auto& present_value(Optional& field) {
 }
 
 template <class Codec>
-void visit_claim(Codec& codec, Ref<Codec, FleetClaim> claim) {
-  codec.hash(claim.fleet);
-  codec.number(claim.term);
-  codec.number(claim.holder);
-  codec.number(claim.uptime_ms);
-  codec.require(claim.term > 0, "has a claim without a term");
-}
-
-template <class Codec>
 void visit_stream_plan(Codec& codec, Ref<Codec, std::vector<StartStream::Part>> parts,
                        Ref<Codec, std::vector<std::uint32_t>> roots) {
   codec.list(parts, limits::kPlanHopsMax, [](Codec& c, auto& part) {

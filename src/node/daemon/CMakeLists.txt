@@ -12,6 +12,7 @@ tideline_test(node_test
           pipeline_test.cpp protocol_test.cpp segment_store_test.cpp shares_test.cpp sizes_test.cpp slow_engine_test.cpp
           workers_test.cpp tiled_plan_test.cpp routes_test.cpp links_test.cpp slow_link_test.cpp overload_test.cpp
   DEPENDS tideline_node tideline_api tideline_zoo onnx_proto tideline_load)
+tideline_test(node_accounts_test SOURCES accounts_test.cpp DEPENDS tideline_node tideline_deploy tideline_zoo onnx_proto)
 tideline_test(node_uploads_test SOURCES uploads_test.cpp DEPENDS tideline_node tideline_zoo onnx_proto)
 tideline_test(node_batches_test SOURCES batches_test.cpp DEPENDS tideline_node tideline_zoo tideline_load)
 tideline_test(code_hop_test SOURCES code_hop_test.cpp DEPENDS tideline_node tideline_camera)

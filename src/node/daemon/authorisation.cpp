@@ -9,6 +9,7 @@
 #include "core/base/hash.h"
 #include "core/base/name.h"
 #include "net/trust/names.h"
+#include "net/wire/reserve.h"
 
 namespace tideline {
 namespace {
@@ -60,6 +61,10 @@ Result<Principal> parse_on_behalf_of(std::string_view text) {
 
 std::string Principal::on_behalf_of() const {
   return is_authenticated() ? fmt::format("{} {}", trust::to_string(role), name) : std::string();
+}
+
+std::uint64_t scoped_to(const std::string& principal, std::uint64_t id) {
+  return principal.empty() ? id : wire::account_named(fmt::format("{} {}", id, principal));
 }
 
 wire::SessionId SessionOrigin::key() const {

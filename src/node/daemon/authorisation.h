@@ -42,4 +42,7 @@ Result<Principal> principal_of(const trust::Identity* peer, const wire::Hello& h
 // kPermissionDenied, naming the role needed. kCorrupt if the decision depends on a meta that cannot be decoded.
 Status authorise(const Principal& principal, const Frame& frame);
 
+// The key of a fleet or an account at this node, so that another identity cannot join one by naming it.
+std::uint64_t scoped_to(const std::string& principal, std::uint64_t id);
+
 }  // namespace tideline

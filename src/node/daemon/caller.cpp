@@ -188,6 +188,12 @@ std::shared_ptr<Stage> Callers::find_stage(const Caller& caller, const Caller::S
   return nullptr;
 }
 
+std::shared_ptr<Peer> Callers::next_peer(const wire::SessionId& session, const std::string& name) {
+  for (const auto& caller : of_session(session))
+    if (const auto next = caller->ways()->lead_to(name)) return next->open_peer();
+  return nullptr;
+}
+
 bool Callers::has_caller(const wire::SessionId& session, wire::Role role, const std::string& name) {
   for (const auto& caller : of_session(session))
     if (caller->role() == role && caller->name() == name) return true;

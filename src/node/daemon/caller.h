@@ -112,6 +112,8 @@ class Callers {
   Result<std::shared_ptr<Caller>> join(const wire::Hello& hello, const Principal& principal);
   // A stage for a request of `caller`: its own, or another's of the same session (who installs is not always who sends).
   std::shared_ptr<Stage> find_stage(const Caller& caller, const Caller::StageKey& key);
+  // The session's open connection to that next node, or null.
+  std::shared_ptr<Peer> next_peer(const wire::SessionId& session, const std::string& name);
   bool has_caller(const wire::SessionId& session, wire::Role role, const std::string& name);
   void cancel_all();
   // Forgets those that are gone; the sessions of which nobody is left.

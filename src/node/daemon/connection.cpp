@@ -115,6 +115,7 @@ NodeConnection::Outcome NodeConnection::serve() {
   batch_.clear();
   guarded("closing a connection", [&] { leave_sessions(); });
   channel_.shutdown();
+  relayed_.clear();
   quota_.reset();
   hired_.reset();
   private_.reset();
@@ -154,7 +155,7 @@ Status NodeConnection::greet() {
                          wire::kCapStreamDispatch;
   ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges | wire::kCapQuantiser | wire::kCapUrgency | wire::kCapCoreSpeeds;
   ours.role = wire::Role::kNode;
-  ours.capabilities |= wire::kCapPieces | wire::kCapFetch | wire::kCapCodeStreams;
+  ours.capabilities |= wire::kCapPieces | wire::kCapFetch | wire::kCapCodeStreams | wire::kCapAccounts;
   ours.capabilities |=
       wire::kCapStrings |
       (core_.options.streams != nullptr ? wire::kCapZoneStays | wire::kCapGatewayMerge | wire::kCapGroupSinks : 0);

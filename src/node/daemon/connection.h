@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <functional>
+#include <future>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -68,6 +69,9 @@ class NodeConnection {
   struct Activity;
   Activity activity() const;
   Status handle_session(const Frame& frame);
+  Status handle_reserve(const Frame& frame);
+  // Passes it on from another thread, so that heartbeats do not wait for the next node.
+  Status relay_reserve(std::uint64_t id, const std::shared_ptr<Caller>& caller, wire::Reserve request);
   Status attach(const wire::SessionId& session);
   void add_session(const std::shared_ptr<Caller>& caller, std::shared_ptr<void> quota);
   void detach(const wire::SessionId& session);
@@ -143,6 +147,7 @@ class NodeConnection {
   std::optional<wire::NodeStatus> watched_;            // the last response to WATCH_STATUS
   std::uint64_t watched_takeovers_ = 0;                // FleetTerms::takeovers() at that time
   wire::ReportedStreams reported_;
+  std::vector<std::future<void>> relayed_;  // RESERVEs that await the next node's response
   // For whoever trains over this connection; of the serving thread, which they end with. The flag is for any thread.
   std::unique_ptr<HiredWorkers> hired_;
   std::atomic<bool> has_hired_{false};

@@ -1,10 +1,11 @@
-// What comes over a CONTROL connection: heartbeats, cancellations, and the sessions that share it.
+// What comes over a CONTROL connection: heartbeats, cancellations, reservations, and the sessions that share it.
 #include <optional>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/error_phrases.h"
+#include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "net/transport/silence.h"
 #include "node/daemon/connection.h"
@@ -16,6 +17,8 @@ namespace {
 // kHeartbeatsMissedMax beats and the one that was due.
 constexpr std::chrono::milliseconds kBeatLate = limits::kHeartbeatPeriod * 2;
 constexpr int kSilentPeriods = limits::kHeartbeatsMissedMax + 1 - 2;
+// Each takes a thread. A session sends one at a time, but may give up waiting for it.
+constexpr std::size_t kRelayedPerSessionMax = 4;
 
 }  // namespace
 
@@ -102,6 +105,7 @@ Status NodeConnection::handle_control(const Frame& frame) {
       return send(id, status(), {}, deadline);
     }
     case wire::FrameType::kSession: return handle_session(frame);
+    case wire::FrameType::kReserve: return handle_reserve(frame);
     case wire::FrameType::kGoodbye: return channel_.skip_payload(frame, deadline);
     default:
       return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("[node] {} is not allowed on a CONTROL connection",
@@ -122,6 +126,46 @@ Status NodeConnection::handle_session(const Frame& frame) {
       if (const auto found = sessions_.find(request->session); found != sessions_.end()) found->second.caller->cancel(id);
       break;
   }
+  return {};
+}
+
+Status NodeConnection::handle_reserve(const Frame& frame) {
+  auto request = decode<wire::Reserve>(frame);
+  if (!request) return refuse(frame, request.error());
+  const std::uint64_t id = frame.header.request_id;
+  const Error missing{ErrorCode::kNotFound,
+                      fmt::format("[node] plan {} is not installed here; install it again", request->epoch)};
+  const auto session = sessions_.find(request->session);
+  if (session == sessions_.end()) return refuse(id, missing);
+  if (const auto claim = std::exchange(request->claim, std::nullopt))
+    if (const auto held = core_.terms.claim(*claim, std::chrono::steady_clock::now(), owner()))
+      return refuse(id, stale_term(*held));
+  if (!request->path.empty()) return relay_reserve(id, session->second.caller, std::move(*request));
+  for (const wire::Reserve::Stage& wanted : request->stages) {
+    const auto stage = core_.callers.find_stage(*session->second.caller, {request->epoch, wanted.id});
+    if (const Status changed = stage ? stage->booking().change(wanted.share) : missing; !changed)
+      return refuse(id, changed.error());
+  }
+  return send(id, wire::Pong{}, {}, deadline_in(limits::kTransferTimeout));
+}
+
+Status NodeConnection::relay_reserve(std::uint64_t id, const std::shared_ptr<Caller>& caller, wire::Reserve request) {
+  std::erase_if(relayed_, [](const auto& relay) { return relay.wait_for(Nanos(0)) == std::future_status::ready; });
+  if (relayed_.size() >= kRelayedPerSessionMax * sessions_.size())
+    return refuse(id, Error{ErrorCode::kOverloaded, "[node] too many reservations are being changed; try again later"});
+  auto peer = core_.callers.next_peer(caller->session(), request.path.front());
+  if (!peer) return refuse(id, Error{ErrorCode::kNotFound, "[node] the plan's next node is not connected; install it again"});
+  request.path.erase(request.path.begin());
+  relayed_.push_back(std::async(std::launch::async, [this, id, peer = std::move(peer), request = std::move(request),
+                                                     ended = caller->control_ended()]() mutable {
+    guarded("relaying a reservation", [&] {
+      // The future keeps what is captured, and must not keep the link open.
+      const Status reserved = std::exchange(peer, nullptr)->reserve(request, {kNoDeadline, ended});
+      const SteadyTime deadline = deadline_in(limits::kTransferTimeout);
+      // A refusal names the node that it comes from, and not this one.
+      (void)(reserved ? send(id, wire::Pong{}, {}, deadline) : send(id, wire::to_message(reserved.error(), ""), {}, deadline));
+    });
+  }));
   return {};
 }
 

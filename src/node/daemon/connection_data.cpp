@@ -1,7 +1,6 @@
 // What comes over a DATA connection: requests, segments and programs to install, questions, and frames for the nodes behind.
 #include <algorithm>
 #include <array>
-#include <cstring>
 #include <functional>
 #include <new>
 #include <optional>
@@ -370,7 +369,6 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
   stage_options.waiting_max = core_.options.connections_max * core_.options.connection_turns();
   stage_options.input_slot = core_.input_slot.get();
   stage_options.shares = &core_.shares;
-  std::memcpy(&stage_options.session_key, caller_->session().bytes.data(), sizeof(stage_options.session_key));
   stage_options.principal = caller_->principal().name;
   std::map<std::uint32_t, std::shared_ptr<Stage>> made;
   for (const wire::ProgramStage& program : stages) {
@@ -392,14 +390,11 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
       TIDELINE_CHECK_OK(next->prepare(deadline_in(limits::kTransferTimeout)));
     }
     TIDELINE_TRY(stage_options.video, VideoHop::open(program, core_.options.slowdown));
-    stage_options.engine_share = nullptr;
-    stage_options.link_share = nullptr;
-    if ((segment || !program.gates.empty()) && program.share.compute_ppm > 0) {
-      TIDELINE_TRY(stage_options.engine_share, core_.shares.engine(caller_->session(), program.share));
-    }
-    if (next && program.share.link_bytes_per_s > 0) {
-      TIDELINE_TRY(stage_options.link_share, core_.shares.link(caller_->session(), next->name(), program.share));
-    }
+    const ShareBook::Holder holder{.account = scoped_to(owner(), wire::account_of(caller_->origin().id)),
+                                   .session = caller_->session(),
+                                   .computes = segment || !program.gates.empty(),
+                                   .next = next ? next->name() : ""};
+    TIDELINE_TRY(stage_options.booking, core_.shares.book(holder, program.share));
     std::shared_ptr<Stage> stage;
     if (program.gates.empty()) {
       TIDELINE_TRY(stage, Stage::make(program, std::move(segment), std::move(next), core_.slot, stage_options));

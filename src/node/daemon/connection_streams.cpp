@@ -20,10 +20,6 @@ std::optional<wire::HeldTerm> refusal_of_claim(NodeCore& core, const std::option
   return claim ? core.terms.claim(*claim, std::chrono::steady_clock::now(), owner) : std::nullopt;
 }
 
-Error stale_term(const wire::HeldTerm& held) {
-  return {ErrorCode::kOverloaded, fmt::format("[node] another coordinator leads this fleet, with term {}", held.term)};
-}
-
 // The node's operator connects directly, as a client, with the node's own certificate. When the node forwards to itself or runs
 // a caller's stream, it presents that certificate too, but names an originator.
 bool is_operator(const NodeCore& core, const trust::Identity* peer, const wire::Hello& hello) {

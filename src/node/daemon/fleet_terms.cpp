@@ -18,6 +18,10 @@ constexpr std::uint64_t kClaimedUptimeMsMax = std::uint64_t{1} << 40U;
 
 }  // namespace
 
+Error stale_term(const wire::HeldTerm& held) {
+  return {ErrorCode::kOverloaded, fmt::format("[node] another coordinator leads this fleet, with term {}", held.term)};
+}
+
 FleetTerms::FleetTerms(const std::string& store_folder, const std::string& node)
     : folder_(store_folder + "/terms"), path_(fmt::format("{}/{}", folder_, file_name_of_node(node))) {
   const auto text = read_file(path_, kFleetsMax * kTermLineBytesMax);

@@ -20,6 +20,9 @@
 
 namespace tideline {
 
+// The error for a request whose claim was refused.
+Error stale_term(const wire::HeldTerm& held);
+
 class FleetTerms {
  public:
   // Claims come from the network. Beyond this, the identity with the most fleets loses the one that has been silent longest.

@@ -63,6 +63,11 @@ Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
   return connecting.result;
 }
 
+std::shared_ptr<Peer> NextNode::open_peer() {
+  const std::lock_guard lock(mutex_);
+  return peer_ && peer_->still_there() ? peer_ : nullptr;
+}
+
 Result<std::shared_ptr<CallLine>> NextNode::line(SteadyTime deadline) {
   const std::lock_guard making(line_mutex_);
   {
@@ -208,11 +213,11 @@ Result<std::shared_ptr<NextNode>> NextWays::find(const std::string& name, const 
   return made;
 }
 
-bool NextWays::lead_to(const std::string& name) const {
+std::shared_ptr<NextNode> NextWays::lead_to(const std::string& name) const {
   const std::lock_guard lock(mutex_);
   for (const auto& [key, next] : next_)
-    if (const auto node = next.lock(); node && node->name() == name) return true;
-  return false;
+    if (auto node = next.lock(); node && node->name() == name) return node;
+  return nullptr;
 }
 
 Status may_call(const std::vector<std::string>& allow_next, const std::string& name, const std::string& address) {

@@ -35,6 +35,8 @@ class NextNode {
   // kUnauthenticated, kPermissionDenied, kOverloaded for a quota; otherwise kDisconnected, whatever the reason is (the log has
   // it).
   Result<std::shared_ptr<Peer>> connected(SteadyTime deadline);
+  // The same without connecting; null if there is none.
+  std::shared_ptr<Peer> open_peer();
   // Opens the connection of the calls, so that the first of them does not pay for it.
   Status prepare(SteadyTime deadline);
   // Calls the next stage; the request is answered whatever happens. Waits only where it has to connect first.
@@ -96,7 +98,8 @@ class NextWays {
   // An open way where there is, so that plans share it. kOverloaded above the limits.
   Result<std::shared_ptr<NextNode>> find(const std::string& name, const std::string& address,
                                          const std::function<Result<std::shared_ptr<NextNode>>()>& make);
-  bool lead_to(const std::string& name) const;
+  // The way to the node of that name, or null.
+  std::shared_ptr<NextNode> lead_to(const std::string& name) const;
 
  private:
   mutable std::mutex mutex_;

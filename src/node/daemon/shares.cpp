@@ -18,7 +18,7 @@ constexpr double kPieceMostBytes = 1 << 20;
 // speed is exact: without room for that, what is sent whenever the link seems free would fill its queues, and others wait there.
 constexpr double kPieceRoom = 1.1;
 constexpr double kNsPerSecond = 1e9;
-// Of the engine, for all sessions without a share: some of it even when everything has been given away.
+// Of the engine, for all tasks without a share: some of it even when everything has been given away.
 constexpr double kRestLeast = 0.01;
 constexpr double kTotalMost = static_cast<double>(limits::kSharesTotalMax) / limits::kShareMax;
 
@@ -87,6 +87,11 @@ double RateShare::per_second() const {
   return per_second_;
 }
 
+bool RateShare::covers(double amount) const {
+  const std::lock_guard lock(mutex_);
+  return seconds_of(amount / per_second_) <= burst_;
+}
+
 void LinkLoad::set_speed(double bytes_per_s) {
   const std::lock_guard lock(mutex_);
   bytes_per_s_ = bytes_per_s;
@@ -132,82 +137,104 @@ Leave LinkShare::leave(SteadyTime now, double bytes) const {
   return leave;
 }
 
-double ShareBook::held(Held& all, const wire::SessionId* except) {
-  double sum = 0;
-  for (auto it = all.begin(); it != all.end();) {
-    const auto share = it->second.lock();
-    if (share && (except == nullptr || it->first != *except)) sum += share->per_second();
-    it = share ? std::next(it) : all.erase(it);
-  }
-  return sum;
+std::optional<double> ShareBook::Resource::obstacle(std::uint64_t account, std::uint64_t amount, double capacity) const {
+  const auto found = accounts.find(account);
+  const std::uint64_t own = found == accounts.end() ? 0 : found->second.amount;
+  // On a link that has narrowed, each task would otherwise wait for the others to shrink first.
+  if (amount <= own || static_cast<double>(reserved - own + amount) <= kTotalMost * capacity) return std::nullopt;
+  return static_cast<double>(reserved - own);
 }
 
-Result<std::shared_ptr<RateShare>> ShareBook::engine(const wire::SessionId& session, const wire::Share& share) {
-  const double part = static_cast<double>(share.compute_ppm) / limits::kShareMax;
-  const std::lock_guard lock(mutex_);
-  const double others = held(engine_, &session) / engine_ns_per_second_;
-  if (others + part > kTotalMost)
+void ShareBook::Resource::set(const Booking& booking, std::uint64_t amount, Nanos burst, double per_unit) {
+  if (amount == 0 && !accounts.contains(booking.account())) return;
+  Account& account = accounts[booking.account()];
+  if (amount == 0)
+    account.claims.erase(&booking);
+  else
+    account.claims[&booking].session = booking.session();
+  Claim most;
+  for (auto& [holder, claim] : account.claims) {
+    if (amount > 0 && claim.session == booking.session()) claim = {claim.session, amount, burst};
+    most.amount = std::max(most.amount, claim.amount);
+    most.burst = std::max(most.burst, claim.burst);
+  }
+  reserved = reserved - account.amount + most.amount;
+  account.amount = most.amount;
+  if (most.amount == 0)
+    accounts.erase(booking.account());
+  else
+    account.rate->change(per_unit * static_cast<double>(most.amount), most.burst);
+}
+
+Result<std::shared_ptr<ShareBook::Booking>> ShareBook::book(Holder holder, const wire::Share& share) {
+  auto booking = std::make_shared<Booking>(*this, std::move(holder));
+  TIDELINE_CHECK_OK(booking->change(share));
+  return booking;
+}
+
+Status ShareBook::Booking::change(const wire::Share& share) {
+  const std::uint32_t ppm = holder_.computes ? share.compute_ppm : 0;
+  const std::uint64_t bytes = holder_.next.empty() ? 0 : share.link_bytes_per_s;
+  const auto total = static_cast<double>(share.link_total_bytes_per_s);
+  const std::lock_guard lock(book_.mutex_);
+  if (const auto others = book_.engine_.obstacle(account(), ppm, limits::kShareMax))
     return Error{ErrorCode::kOverloaded, fmt::format("[node] cannot reserve {:.1f} % of this node's engine: {:.1f} % is already "
                                                      "reserved; request less, or stop other tasks",
-                                                     100 * part, 100 * others)};
-  if (auto known = engine_[session].lock()) {
-    known->change(part * engine_ns_per_second_, burst_of(share));
-    return known;
+                                                     1e-4 * ppm, 1e-4 * *others)};
+  if (bytes > 0 || book_.links_.contains(holder_.next)) {
+    Link& link = book_.links_[holder_.next];
+    if (const auto others = link.shares.obstacle(account(), bytes, total))
+      return Error{ErrorCode::kOverloaded,
+                   fmt::format("[node] cannot reserve {:.3f} of {:.3f} Mbit/s to '{}': {:.3f} is already "
+                               "reserved; request less, or stop other tasks",
+                               8e-6 * static_cast<double>(bytes), 8e-6 * total, holder_.next, 8e-6 * *others)};
+    link.shares.set(*this, bytes, burst_of(share), 1);
+    if (bytes > 0) link.load->set_speed(total);
+    if (link.shares.accounts.empty()) book_.links_.erase(holder_.next);
   }
-  auto made = std::make_shared<RateShare>(part * engine_ns_per_second_, burst_of(share));
-  engine_[session] = made;
-  return made;
+  book_.engine_.set(*this, ppm, burst_of(share), book_.engine_ns_per_ppm_);
+  return {};
 }
 
-Result<std::shared_ptr<LinkShare>> ShareBook::link(const wire::SessionId& session, const std::string& next,
-                                                   const wire::Share& share) {
-  const double rate = static_cast<double>(share.link_bytes_per_s);
-  const double total = static_cast<double>(share.link_total_bytes_per_s);
-  const std::lock_guard lock(mutex_);
-  std::erase_if(links_, [](const auto& entry) { return entry.second.load.expired(); });
-  LinkEntry& entry = links_[next];
-  const double others = held(entry.held, &session);
-  LinkShare made{.rate = entry.held[session].lock(), .load = entry.load.lock()};
-  // On a link that has narrowed, each session would otherwise wait for the others to shrink first.
-  const bool grows = !made.rate || rate > made.rate->per_second();
-  if (grows && others + rate > kTotalMost * total)
-    return Error{ErrorCode::kOverloaded, fmt::format("[node] cannot reserve {:.3f} of {:.3f} Mbit/s to '{}': {:.3f} is already "
-                                                     "reserved; request less, or stop other tasks",
-                                                     8e-6 * rate, 8e-6 * total, next, 8e-6 * others)};
-  if (made.rate)
-    made.rate->change(rate, burst_of(share));
-  else
-    entry.held[session] = made.rate = std::make_shared<RateShare>(rate, burst_of(share));
-  if (!made.load) entry.load = made.load = std::make_shared<LinkLoad>();
-  made.load->set_speed(total);
-  return std::make_shared<LinkShare>(std::move(made));
+ShareBook::Booking::EngineShare ShareBook::Booking::engine() const {
+  const std::lock_guard lock(book_.mutex_);
+  const auto found = book_.engine_.accounts.find(account());
+  if (found == book_.engine_.accounts.end()) return {};
+  return {found->second.rate, found->second.claims.contains(this)};
+}
+
+std::optional<LinkShare> ShareBook::Booking::link() const {
+  const std::lock_guard lock(book_.mutex_);
+  const auto link = book_.links_.find(holder_.next);
+  if (link == book_.links_.end()) return std::nullopt;
+  const auto found = link->second.shares.accounts.find(account());
+  if (found == link->second.shares.accounts.end() || !found->second.claims.contains(this)) return std::nullopt;
+  return LinkShare{found->second.rate, link->second.load};
 }
 
 std::shared_ptr<RateShare> ShareBook::rest_of_engine() {
   const std::lock_guard lock(mutex_);
-  if (engine_.empty()) return nullptr;
-  const double others = held(engine_, nullptr) / engine_ns_per_second_;
-  if (engine_.empty()) {
+  if (engine_.reserved == 0) {
     rest_ = nullptr;
     return nullptr;
   }
-  const double part = std::max(kRestLeast, 1 - others);
+  const double ppm = std::max(kRestLeast * limits::kShareMax, limits::kShareMax - static_cast<double>(engine_.reserved));
   if (rest_)
-    rest_->change(part * engine_ns_per_second_, Nanos(0));
+    rest_->change(ppm * engine_ns_per_ppm_, Nanos(0));
   else
-    rest_ = std::make_shared<RateShare>(part * engine_ns_per_second_, Nanos(0));
+    rest_ = std::make_shared<RateShare>(ppm * engine_ns_per_ppm_, Nanos(0));
   return rest_;
 }
 
 std::uint32_t ShareBook::reserved_ppm() {
   const std::lock_guard lock(mutex_);
-  return static_cast<std::uint32_t>(std::min(kTotalMost, held(engine_, nullptr) / engine_ns_per_second_) * limits::kShareMax);
+  return static_cast<std::uint32_t>(engine_.reserved);
 }
 
 std::shared_ptr<LinkLoad> ShareBook::load_of(const std::string& next) {
   const std::lock_guard lock(mutex_);
   const auto found = links_.find(next);
-  return found == links_.end() ? nullptr : found->second.load.lock();
+  return found == links_.end() ? nullptr : found->second.load;
 }
 
 }  // namespace tideline

@@ -19,10 +19,9 @@ using namespace std::chrono_literals;
 
 constexpr SteadyTime kStart{1h};
 
-wire::SessionId session(std::uint8_t number) {
-  wire::SessionId id;
-  id.bytes[0] = number;
-  return id;
+// A stage of that task, on the route with that number.
+ShareBook::Holder stage_of(std::uint8_t task, std::uint8_t route = 0, const char* next = "cloud") {
+  return {.account = task, .session = {{task, route}}, .next = next};
 }
 
 // A task of a simulated node: periodic requests, each of them one run that is not interrupted.
@@ -149,76 +148,100 @@ TEST(Shares, ABurstMayRunAheadSoFarAndNoFurther) {
 TEST(Shares, TheEngineIsGivenAwayOnce) {
   ShareBook book;
   EXPECT_EQ(book.rest_of_engine(), nullptr);
-  auto first = book.engine(session(1), {.compute_ppm = 600'000, .burst_ms = 100});
+  auto first = book.book(stage_of(1), {.compute_ppm = 600'000, .burst_ms = 100});
   ASSERT_TRUE(first);
-  EXPECT_EQ(book.engine(session(2), {.compute_ppm = 500'000}).error().code, ErrorCode::kOverloaded);
-  auto second = book.engine(session(2), {.compute_ppm = 300'000});
+  EXPECT_EQ(book.book(stage_of(2), {.compute_ppm = 500'000}).error().code, ErrorCode::kOverloaded);
+  auto second = book.book(stage_of(2), {.compute_ppm = 300'000});
   ASSERT_TRUE(second);
   EXPECT_NEAR(book.rest_of_engine()->per_second(), 1e8, 1);
   // A session's next plan changes its share instead of asking for a second one.
-  auto again = book.engine(session(1), {.compute_ppm = 700'000, .burst_ms = 100});
+  auto again = book.book(stage_of(1), {.compute_ppm = 700'000, .burst_ms = 100});
   ASSERT_TRUE(again) << again.error().message;
-  EXPECT_EQ(*again, *first);
-  EXPECT_NEAR((*first)->per_second(), 7e8, 1);
-  EXPECT_EQ(book.engine(session(1), {.compute_ppm = 800'000}).error().code, ErrorCode::kOverloaded);
+  EXPECT_EQ((*again)->engine().rate, (*first)->engine().rate);
+  EXPECT_NEAR((*first)->engine().rate->per_second(), 7e8, 1);
+  EXPECT_EQ(book.book(stage_of(1), {.compute_ppm = 800'000}).error().code, ErrorCode::kOverloaded);
   // Free again with the last who keeps it.
   *first = nullptr;
   *again = nullptr;
-  EXPECT_TRUE(book.engine(session(3), {.compute_ppm = 700'000}));
+  EXPECT_TRUE(book.book(stage_of(3), {.compute_ppm = 700'000}));
   *second = nullptr;
   EXPECT_EQ(book.rest_of_engine(), nullptr);
+}
+
+TEST(Shares, AnAccountHasTheLargestShareOfItsRoutes) {
+  ShareBook book;
+  const auto standby = book.book(stage_of(1, 0), {}).value();
+  auto old = book.book(stage_of(1, 1), {.compute_ppm = 700'000}).value();
+  const auto next = book.book(stage_of(1, 2), {.compute_ppm = 600'000});
+  ASSERT_TRUE(next);
+  EXPECT_EQ(book.reserved_ppm(), 700'000U);
+  old.reset();
+  EXPECT_EQ(book.reserved_ppm(), 600'000U);
+  EXPECT_EQ(standby->engine().rate, (*next)->engine().rate);
+  EXPECT_FALSE(standby->engine().is_own);
+  EXPECT_TRUE((*next)->change({}));
+  EXPECT_EQ(standby->engine().rate, nullptr);
+}
+
+TEST(Shares, ARefusedChangeChangesNothing) {
+  ShareBook book;
+  const wire::Share half{.compute_ppm = 100'000, .link_bytes_per_s = 500, .link_total_bytes_per_s = 1000};
+  const auto first = book.book(stage_of(1), half).value(), second = book.book(stage_of(2), half).value();
+  EXPECT_FALSE(first->change({.compute_ppm = 300'000, .link_bytes_per_s = 600, .link_total_bytes_per_s = 1000}));
+  EXPECT_FALSE(first->change({.compute_ppm = 990'000, .link_bytes_per_s = 100, .link_total_bytes_per_s = 1000}));
+  EXPECT_EQ(book.reserved_ppm(), 200'000U);
+  EXPECT_EQ(first->link()->rate->per_second(), 500);
 }
 
 TEST(Shares, SharesShrinkOneByOneOnALinkThatHasNarrowed) {
   ShareBook book;
   const wire::Share wide{.link_bytes_per_s = 500, .link_total_bytes_per_s = 1000};
   const wire::Share narrow{.link_bytes_per_s = 200, .link_total_bytes_per_s = 400};
-  const auto first = book.link(session(1), "cloud", wide), second = book.link(session(2), "cloud", wide);
-  EXPECT_TRUE(book.link(session(1), "cloud", narrow));
-  EXPECT_TRUE(book.link(session(2), "cloud", narrow));
-  EXPECT_FALSE(book.link(session(3), "cloud", narrow));
-  EXPECT_FALSE(book.link(session(1), "cloud", {.link_bytes_per_s = 300, .link_total_bytes_per_s = 400}));
+  const auto first = book.book(stage_of(1), wide), second = book.book(stage_of(2), wide);
+  EXPECT_TRUE(book.book(stage_of(1), narrow));
+  EXPECT_TRUE(book.book(stage_of(2), narrow));
+  EXPECT_FALSE(book.book(stage_of(3), narrow));
+  EXPECT_FALSE(book.book(stage_of(1), {.link_bytes_per_s = 300, .link_total_bytes_per_s = 400}));
 }
 
 TEST(Shares, AMessageWithinItsShareLeavesAtOnceAndTheRestWhenTheLinkIsFree) {
   ShareBook book;
   const wire::Share half{.burst_ms = 0, .link_bytes_per_s = 500'000, .link_total_bytes_per_s = 1'000'000};
-  const auto fast = book.link(session(1), "cloud", half);
-  const auto calm = book.link(session(2), "cloud", half);
+  const auto fast = book.book(stage_of(1), half);
+  const auto calm = book.book(stage_of(2), half);
   ASSERT_TRUE(fast && calm);
-  EXPECT_EQ(book.link(session(3), "cloud", half).error().code, ErrorCode::kOverloaded);
-  EXPECT_TRUE(book.link(session(3), "other", half));
+  EXPECT_EQ(book.book(stage_of(3), half).error().code, ErrorCode::kOverloaded);
+  EXPECT_TRUE(book.book(stage_of(3, 0, "other"), half));
   // 100 kB: 200 ms of the share, 100 ms of the link.
   SteadyTime now = kStart;
-  EXPECT_EQ((*fast)->leave(now, 1e5).at, now);
-  EXPECT_EQ((*fast)->leave(now, 1e5).at, now + 100ms);
+  EXPECT_EQ((*fast)->link()->leave(now, 1e5).at, now);
+  EXPECT_EQ((*fast)->link()->leave(now, 1e5).at, now + 100ms);
   // The other is not held back by what the first one sends.
-  EXPECT_EQ((*calm)->leave(now, 1e5).at, now);
-  EXPECT_EQ((*fast)->leave(now + 100ms, 1e5).at, now + 200ms);
+  EXPECT_EQ((*calm)->link()->leave(now, 1e5).at, now);
+  EXPECT_EQ((*fast)->link()->leave(now + 100ms, 1e5).at, now + 200ms);
   now += 200ms;
-  EXPECT_EQ((*fast)->leave(now, 1e5).at, now);
+  EXPECT_EQ((*fast)->link()->leave(now, 1e5).at, now);
   // Nothing under way any more, and its share is not there yet: the link does not lie idle.
-  EXPECT_EQ((*fast)->leave(now + 100ms, 1e5).at, now + 100ms);
+  EXPECT_EQ((*fast)->link()->leave(now + 100ms, 1e5).at, now + 100ms);
 }
 
 // What goes over a link in ten virtual seconds when one sends as fast as it can and another what it has said.
 TEST(Shares, ALinkIsNeverIdleAndNobodyIsHeldBackByAFlood) {
   ShareBook book;
-  const auto flood = book.link(session(1), "cloud", {.link_bytes_per_s = 200'000, .link_total_bytes_per_s = 1'000'000});
-  const auto calm =
-      book.link(session(2), "cloud", {.burst_ms = 100, .link_bytes_per_s = 300'000, .link_total_bytes_per_s = 1'000'000});
+  const auto flood = book.book(stage_of(1), {.link_bytes_per_s = 200'000, .link_total_bytes_per_s = 1'000'000});
+  const auto calm = book.book(stage_of(2), {.burst_ms = 100, .link_bytes_per_s = 300'000, .link_total_bytes_per_s = 1'000'000});
   double flood_bytes = 0;
   SteadyTime flood_next = kStart;
   int held = 0;
   for (SteadyTime now = kStart; now < kStart + 10s; now += 1ms) {
-    if ((now - kStart) % 100ms == 0ms) held += (*calm)->leave(now, 30'000).at > now ? 1 : 0;
+    if ((now - kStart) % 100ms == 0ms) held += (*calm)->link()->leave(now, 30'000).at > now ? 1 : 0;
     while (flood_next <= now) {
-      Leave leave = (*flood)->leave(now, 10'000);
+      Leave leave = (*flood)->link()->leave(now, 10'000);
       flood_next = leave.at;
       if (flood_next > now) break;
       // In pieces it has left when the last of them has: each waits until nothing is under way.
       double counted = leave.in_pieces ? static_cast<double>(leave.in_pieces->piece_bytes()) : 10'000;
-      for (SteadyTime at = now; counted < 10'000; at = (*flood)->load->free_at()) {
+      for (SteadyTime at = now; counted < 10'000; at = (*flood)->link()->load->free_at()) {
         if (!leave.in_pieces->add_if_free(at, 10'000 - counted)) continue;
         counted = 10'000;
         flood_next = at;
@@ -362,7 +385,10 @@ TEST_F(InterruptedNodesTest, ARequestInFlightDoesNotHoldTheSharesOfAReplacedPlan
 TEST_F(InterruptedNodesTest, LaterAndRefusedPlansLeaveThatOfARequestInFlightInstalled) {
   ClusterClient client(*transport_, cluster_), other(*transport_, cluster_);
   const auto deploy_with = [&](ClusterClient& caller, std::uint32_t ppm) {
-    return caller.deploy(*model_, chain_, plan(), CancelToken(), {}, {{"gateway", {.compute_ppm = ppm, .burst_ms = 1000}}});
+    // Other shares alone would install nothing.
+    Plan next = plan();
+    next.variant = std::to_string(ppm);
+    return caller.deploy(*model_, chain_, next, CancelToken(), {}, {{"gateway", {.compute_ppm = ppm, .burst_ms = 1000}}});
   };
   ASSERT_TRUE(deploy_with(other, 500'000));
   ASSERT_TRUE(deploy_with(client, 100'000));

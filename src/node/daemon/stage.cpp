@@ -1,7 +1,6 @@
 #include "node/daemon/stage.h"
 
 #include <algorithm>
-#include <cstring>
 
 #include <fmt/format.h>
 
@@ -26,13 +25,6 @@ constexpr double kWorkerNsPerSecond = 1e9;
 
 std::size_t index_of(const std::vector<std::string>& names, const std::string& name) {
   return static_cast<std::size_t>(std::find(names.begin(), names.end(), name) - names.begin());
-}
-
-// Another identity cannot join a fleet by naming it.
-std::uint64_t fleet_key(const std::string& principal, std::uint64_t fleet) {
-  if (principal.empty()) return fleet;
-  std::memcpy(&fleet, sha256(fmt::format("{} {}", fleet, principal)).bytes.data(), sizeof(fleet));
-  return fleet;
 }
 
 Bytes known_bytes(const TensorSpec& spec) {
@@ -130,9 +122,9 @@ Status Stage::timed(Code code, std::uint64_t& ns, SteadyTime deadline, const Can
 
 Leave Stage::leave(SteadyTime now, std::uint64_t bytes) const {
   if (video() != nullptr && video()->encodes()) bytes = video()->recent_bytes();
-  if (options_.link_share) return options_.link_share->leave(now, static_cast<double>(bytes));
+  if (const auto link = booking().link()) return link->leave(now, static_cast<double>(bytes));
   // Who has no share of a link that others have shares of goes when it is free.
-  const auto load = options_.shares && next_ ? options_.shares->load_of(next_->name()) : nullptr;
+  const auto load = next_ ? options_.shares->load_of(next_->name()) : nullptr;
   return load ? leave_when_free(load, now, static_cast<double>(bytes)) : Leave{now};
 }
 
@@ -149,13 +141,24 @@ std::size_t Stage::batch_max() const {
   if (!segment_ || !segment_->takes_batches() || inputs().size() != 1 || kept_inputs() > 0 || !program_.codec_in.is_raw())
     return 1;
   // The batches of a connection run on one thread, so a task that needs several workers is better off without.
-  const bool fits_one_worker = options_.engine_share && options_.engine_share->per_second() <= kWorkerNsPerSecond;
+  const auto share = booking().engine();
+  const bool fits_one_worker = share.is_own && share.rate->per_second() <= kWorkerNsPerSecond;
   if (!is_tiny() && !(is_brief() && fits_one_worker)) return 1;
   const double fitting = kBatchRunNs / std::max(1.0, last_run_ns_.load(std::memory_order_relaxed));
   return static_cast<std::size_t>(std::clamp<double>(fitting, 1, wire::kCreditRequests));
 }
 
-queue::Demand Stage::demand_of(const Claim& claim, const RateShare* share, SteadyTime now) const {
+std::shared_ptr<RateShare> Stage::share_for(const ShareBook::Booking::EngineShare& account, double expected,
+                                            SteadyTime now) const {
+  if (account.is_own) return account.rate;
+  // The reservation was sized for another route. This one may need far more, and then runs on unreserved capacity too.
+  const std::shared_ptr<RateShare> rest = options_.shares->rest_of_engine();
+  const bool draws = rest && account.rate && account.rate->covers(expected) && account.rate->due() <= std::max(now, rest->due());
+  return draws ? account.rate : rest;
+}
+
+queue::Demand Stage::demand_of(const Claim& claim, const std::shared_ptr<RateShare>& account, const RateShare* share,
+                               SteadyTime now) const {
   const wire::Urgency& urgency = claim.terms.urgency;
   // The transit was measured earlier, perhaps in a fade, so it alone makes no request hopeless.
   const auto before_transit = [&](SteadyTime time) {
@@ -164,13 +167,13 @@ queue::Demand Stage::demand_of(const Claim& claim, const RateShare* share, Stead
   queue::Demand demand{.job = {.timeout = before_transit(claim.deadline),
                                .may_drop = urgency.may_drop,
                                .priority = urgency.priority,
-                               .task = options_.session_key},
-                       .reservation = options_.engine_share,
+                               .task = booking().account()},
+                       .reservation = account,
                        .connection_requests = claim.terms.connection_requests,
                        .number = claim.terms.number};
   if (urgency.has_deadline) demand.job.deadline = before_transit(claim.deadline - std::chrono::milliseconds(urgency.grace_ms));
-  if (urgency.fleet != 0) demand.fleet = fleet_key(options_.principal, urgency.fleet);
-  if (options_.engine_share) share = options_.engine_share.get();
+  if (urgency.fleet != 0) demand.fleet = scoped_to(options_.principal, urgency.fleet);
+  if (account) share = account.get();
   demand.share = share != nullptr ? share->per_second() / kWorkerNsPerSecond : slot_.workers();
   return demand;
 }
@@ -251,19 +254,15 @@ Status Stage::run_on_workers(const std::vector<TensorView>& inputs, std::vector<
 template <class Run>
 Status Stage::run_charged(Claim claim, std::size_t requests, wire::StageTiming& timing, Run run) {
   const SteadyTime asked = Clock::now();
-  const std::shared_ptr<RateShare> share = claim.beyond            ? nullptr
-                                           : options_.engine_share ? options_.engine_share
-                                           : options_.shares       ? options_.shares->rest_of_engine()
-                                                                   : nullptr;
+  const ShareBook::Booking::EngineShare account = booking().engine();
   // Only a reservation pays for the workers that such a request keeps from others.
-  const bool is_reserved = share && options_.engine_share && claim.terms.urgency.is_guaranteed;
+  const bool is_reserved = !claim.beyond && account.is_own && claim.terms.urgency.is_guaranteed;
   if (claim.terms.urgency.cores != CoreUse::kAll || is_reserved) claim.cores = claim.terms.urgency.cores;
   const double workers = claim.cores == CoreUse::kAll ? slot_.workers() : 1;
   const double expected = workers * static_cast<double>(requests) * last_run_ns_.load(std::memory_order_relaxed);
-  if (share && !share->take(asked, expected))
-    claim.beyond = {
-        .share = share, .amount = expected, .is_guaranteed = options_.engine_share && claim.terms.urgency.is_guaranteed};
-  claim.demand = demand_of(claim, share.get(), asked);
+  const std::shared_ptr<RateShare> share = claim.beyond ? nullptr : share_for(account, expected, asked);
+  if (share && !share->take(asked, expected)) claim.beyond = {.share = share, .amount = expected, .is_guaranteed = is_reserved};
+  claim.demand = demand_of(claim, account.rate, share.get(), asked);
   Status ran = run(claim);
   const SteadyTime ended = Clock::now();
   timing.compute_ns = nanoseconds(claim.computed) / requests;

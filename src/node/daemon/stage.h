@@ -57,13 +57,10 @@ struct StageOptions {
   std::size_t waiting_max = limits::kNodeConnectionsMax;  // requests that wait for the engine
   double slowdown = 1;                                    // of coding; the engine has its own
   std::shared_ptr<VideoHop> video;                        // null: it codes no scaled video
-  // What the stage's session has of the node; null: none. `shares` says what it has then, and outlives the stage.
-  std::shared_ptr<RateShare> engine_share;
-  std::shared_ptr<LinkShare> link_share;
+  // The stage's entry in `shares`, which outlives the stage. Both are required.
+  std::shared_ptr<ShareBook::Booking> booking;
   ShareBook* shares = nullptr;
   ComputeSlot* input_slot = nullptr;  // for input steps; null: they are part of the run. Outlives the stage
-  // Whose accounts in the queue its requests have.
-  std::uint64_t session_key = 0;
   std::string principal;
 };
 
@@ -82,6 +79,7 @@ class Stage {
   bool fires_on_answer() const { return program_.on_answer; }
   std::uint32_t next_stage() const { return program_.next; }
   NextNode* next() const { return next_.get(); }
+  ShareBook::Booking& booking() const { return *options_.booking; }
   VideoHop* video() const { return options_.video.get(); }
   bool computes() const { return segment_ != nullptr || gates_ != nullptr; }
   // Whether the next request of a connection may begin while this stage computes one.
@@ -151,9 +149,12 @@ class Stage {
     bool has_run = false;
     Nanos computed{0};
   };
+  // What a run of `expected` nanoseconds is charged to; null: nothing is reserved on this node.
+  std::shared_ptr<RateShare> share_for(const ShareBook::Booking::EngineShare& account, double expected, SteadyTime now) const;
   // `share`: the one that it is charged to; may be null.
-  queue::Demand demand_of(const Claim& claim, const RateShare* share, SteadyTime now) const;
-  // Calls run(claim) for so many requests, and charges its time to the session's share.
+  queue::Demand demand_of(const Claim& claim, const std::shared_ptr<RateShare>& account, const RateShare* share,
+                          SteadyTime now) const;
+  // Calls run(claim) for so many requests, and charges its time to the task's share.
   template <class Run>
   Status run_charged(Claim claim, std::size_t requests, wire::StageTiming& timing, Run run);
   // The input steps and the graph, each on its kind of worker.

@@ -139,11 +139,11 @@ TEST(WorkerSlots, AnExclusiveTurnTakesAllWorkers) {
 
 TEST(WorkerSlots, AShareIsAFractionOfAllWorkers) {
   ShareBook book(4);
-  const auto half = book.engine(wire::random_session_id(), {.compute_ppm = 500'000});
+  const auto half = book.book({.account = 1}, {.compute_ppm = 500'000});
   ASSERT_TRUE(half);
-  EXPECT_DOUBLE_EQ((*half)->per_second(), 2e9);
+  EXPECT_DOUBLE_EQ((*half)->engine().rate->per_second(), 2e9);
   EXPECT_DOUBLE_EQ(book.rest_of_engine()->per_second(), 2e9);
-  EXPECT_EQ(book.engine(wire::random_session_id(), {.compute_ppm = 900'000}).error().code, ErrorCode::kOverloaded);
+  EXPECT_EQ(book.book({.account = 2}, {.compute_ppm = 900'000}).error().code, ErrorCode::kOverloaded);
 }
 
 // Holds the runs that enter until they are released. Runs are numbered from 0 as they enter.

@@ -503,7 +503,8 @@ Status CameraStream::try_change(const Begun& next, Start start) {
                               camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
   }
   if (terms) set_drop_rule(*terms, request, camera.get(), task);
-  const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next)};
+  const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next),
+                             wire::account_named(place_.node + id_.hex())};
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
   wire::StartStream allowed = request;
   std::shared_ptr<StreamBudget> budget;

@@ -196,7 +196,7 @@ ModelExecutor::ModelExecutor(const LoadedModel& loaded, Cluster cluster, Transpo
       options_(options),
       at_source_(usable_source_gates(loaded, options.source)),
       endings_(std::move(endings)),
-      client_(std::make_shared<ClusterClient>(transport, cluster_, options.connect_timeout)),
+      client_(std::make_shared<ClusterClient>(transport, cluster_, options.connect_timeout, "", options.account)),
       tally_(std::make_shared<GateTally>(loaded, endings_, at_source_)) {}
 
 Result<std::shared_ptr<ModelExecutor>> ModelExecutor::make(const LoadedModel& loaded, const Cluster& cluster,
@@ -211,8 +211,6 @@ Result<std::shared_ptr<ModelExecutor>> ModelExecutor::make(const LoadedModel& lo
   }
   return model;
 }
-
-void ModelExecutor::release_shares() { client_->release_shares(); }
 
 std::shared_ptr<Executor> ModelExecutor::executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const {
   auto executor = std::make_shared<CutExecutor>(std::move(client), options_.fetches || options_.loss_check);
@@ -413,7 +411,8 @@ Result<DeployReport> ModelExecutor::open_controlled(adapt::AdaptiveOptions optio
   options.install = [=, this](adapt::PlanId id, const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
     const std::pair<Plan, Cluster> placed = plan_of(id);
     const Plan& plan = placed.first;
-    const auto client = std::make_shared<ClusterClient>(transport_, placed.second, options_.connect_timeout);
+    const auto client =
+        std::make_shared<ClusterClient>(transport_, placed.second, options_.connect_timeout, "", options_.account);
     ActiveGates gates = active;
     gates.caches = standby_caches(active.caches, loaded_.chain, plan, first_plan, cluster_);
     TIDELINE_CHECK_OK(
@@ -443,7 +442,7 @@ Result<DeployReport> ModelExecutor::open(const DeadlineRoute& route, const Contr
                                              const CancelToken& cancel) -> Result<std::shared_ptr<Executor>> {
     TIDELINE_TRY(const Chain* chain, chain_to(loaded_, plan.exit.value_or("")));
     TIDELINE_CHECK_OK(options_.policy.check_plan(plan, cluster_, *chain));
-    const auto client = std::make_shared<ClusterClient>(transport_, nodes, options_.connect_timeout);
+    const auto client = std::make_shared<ClusterClient>(transport_, nodes, options_.connect_timeout, "", options_.account);
     TIDELINE_CHECK_OK(installations->add(
         cancel, [&](const Control& own) { return client->deploy(loaded_.model, *chain, plan, own.cancel, push_progress(own)); }));
     const auto exit = std::ranges::find(endings_, chain, &GatedExit::chain);

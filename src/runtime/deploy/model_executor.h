@@ -42,6 +42,7 @@ struct ModelExecutorOptions {
   SourcePolicy policy = {};                             // checked for every plan before it is installed
   std::shared_ptr<LossCheck> loss_check = nullptr;      // of a task with an accuracy budget
   std::shared_ptr<SourceGates> source_gates = nullptr;  // of the task's other routes; null: it makes its own
+  TaskAccount account = {};                             // of all its plans; a TaskHost makes one if it is given none
 
   // `routes` behind the loss check, if there is one.
   std::shared_ptr<Executor> watched(std::shared_ptr<Executor> routes) const;
@@ -65,8 +66,8 @@ class ModelExecutor final : public Executor {
 
   // Later requests take this route. Those in flight end on the previous one. Only a PlanRoute may follow another.
   Result<DeployReport> deploy(const ModelRoute& route, const Control& control);
-  // For a route that has been replaced, as in ClusterClient.
-  void release_shares();
+  // Of a PlanRoute with cuts, to change its shares. For other routes it has no plan.
+  ClusterClient& client() const { return *client_; }
   const RouteReporters& reporters() const { return reporters_; }
 
   // REQUIRES: a plan is deployed, for warm_up() too.

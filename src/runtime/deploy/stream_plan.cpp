@@ -39,10 +39,10 @@ std::vector<wire::StartStream::Part> without_shares(std::vector<wire::StartStrea
   return parts;
 }
 
-StreamPlan::StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner)
+StreamPlan::StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner, std::uint64_t account)
     : cluster_(std::move(cluster)),
       owner_(owner),
-      client_(std::make_shared<ClusterClient>(transport, cluster_, limits::kRequestDeadlineDefault, owner)),
+      client_(std::make_shared<ClusterClient>(transport, cluster_, limits::kRequestDeadlineDefault, owner, TaskAccount{account})),
       parts_(std::move(parts)) {}
 
 Status StreamPlan::install(const CancelToken& cancel) {

@@ -22,7 +22,7 @@ std::vector<wire::StartStream::Part> without_shares(std::vector<wire::StartStrea
 class StreamPlan {
  public:
   // Installs nothing. `transport` must outlive it. The session is opened on behalf of `owner`, as ClusterClient takes it.
-  StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner);
+  StreamPlan(Transport& transport, Cluster cluster, PlanParts parts, const std::string& owner, std::uint64_t account);
 
   const Cluster& cluster() const { return cluster_; }
   // Whether a plan over those nodes for that owner can replace this one within its session.

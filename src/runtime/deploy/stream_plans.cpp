@@ -69,7 +69,7 @@ Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, co
   if (plans.first && plans.first->has_session_for(cluster, caller.owner)) {
     installed = plans.first->replace(parts, stop);
   } else {
-    plans.first = std::make_shared<StreamPlan>(caller.transport, std::move(cluster), parts, caller.owner);
+    plans.first = std::make_shared<StreamPlan>(caller.transport, std::move(cluster), parts, caller.owner, caller.account);
     installed = plans.first->install(stop);
   }
   if (!installed && (start == Start::kFirstPlan || !has_fallback)) return installed.error();
@@ -84,7 +84,8 @@ Result<StreamPlans> StreamPlans::successors(const wire::StartStream& request, co
   if (!has_fallback)
     fallback.reset();
   else if (!keeps_routes || !fallback || !fallback->has_session_for(remaining, caller.owner) || !fallback->runs(parts))
-    fallback = std::make_shared<StreamPlan>(caller.transport, std::move(remaining), std::move(parts), caller.owner);
+    fallback =
+        std::make_shared<StreamPlan>(caller.transport, std::move(remaining), std::move(parts), caller.owner, caller.account);
   TIDELINE_CHECK_OK(plans.routes->follow(*terms, plans.first, fallback, stop));
   return plans;
 }

@@ -33,7 +33,8 @@ struct StreamPlans {
     Transport& transport;
     std::string node;
     Address address;
-    std::string owner;  // as StreamPlan takes it
+    std::string owner;          // as StreamPlan takes it
+    std::uint64_t account = 0;  // as in TaskAccount
   };
   // What must be installed for a change to succeed.
   enum class Start : std::uint8_t { kFirstPlan, kAnyPlan };

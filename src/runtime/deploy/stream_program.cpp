@@ -16,12 +16,13 @@
 namespace tideline::streams {
 namespace {
 
-// In a session of its own.
+// In a session and an account of its own: the task's reservation has no room for it.
 Result<StreamPlans> install_locally(const wire::StartStream& plan, const StreamPlans::Caller& caller, const CancelToken& cancel) {
   if (plan.parts.size() != 1 || plan.parts.front().program.stages.empty() || !plan.fallback_parts.empty() ||
       !plan.endings.empty())
     return Error{ErrorCode::kInvalidArgument, "[streams] this part of the task must run on the camera's node, without exits"};
-  return StreamPlans().successors(plan, caller, std::nullopt, StreamPlans::Start::kFirstPlan, cancel);
+  return StreamPlans().successors(plan, {caller.transport, caller.node, caller.address, caller.owner}, std::nullopt,
+                                  StreamPlans::Start::kFirstPlan, cancel);
 }
 
 std::vector<TensorSpec> named_inputs(const wire::StartStream& plan) {

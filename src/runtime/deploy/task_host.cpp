@@ -1,6 +1,7 @@
 #include "runtime/deploy/task_host.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -55,17 +56,6 @@ bool may_be_in_the_way(const ModelRoute& route, const Result<DeployReport>& repo
   return !node || plan == nullptr || plan->tiling || std::ranges::count(plan->route, names[*node]) > 0;
 }
 
-// The route with the compute shares that `planned` has on its nodes.
-ModelRoute with_shares_of(const ModelRoute& planned, ModelRoute route) {
-  const auto* const from = std::get_if<PlanRoute>(&planned);
-  auto* const to = std::get_if<PlanRoute>(&route);
-  if (from == nullptr || to == nullptr) return route;
-  for (const auto& [node, share] : from->shares)
-    if (share.compute_ppm > 0 && std::ranges::count(to->plan.route, node) > 0)
-      to->shares[node] = {.compute_ppm = share.compute_ppm, .burst_ms = share.burst_ms};
-  return route;
-}
-
 // A route as the dispatcher sees it: the gates at the source stand in front of that.
 class Ungated final : public Executor {
  public:
@@ -117,26 +107,50 @@ TaskHost::TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOpti
       options_(std::move(options)),
       dispatcher_(options_.dispatch ? std::make_shared<dispatch::DispatchExecutor>(transport.shared<dispatch::DispatchHub>(),
                                                                                    *options_.dispatch)
-                                    : nullptr) {}
+                                    : nullptr) {
+  if (options_.model.account.id == 0) options_.model.account.id = wire::account_of(wire::random_session_id());
+}
 
 TaskHost::Routes TaskHost::installed() const {
   const MutexLock lock(mutex_);
   return routes_;
 }
 
-TaskHost::Routes TaskHost::match(const std::vector<ModelRoute>& routes) const {
+TaskHost::Routes TaskHost::match(const std::vector<ModelRoute>& routes, std::size_t planned) const {
   Routes present = installed();
   Routes next(routes.size());
-  // On the same nodes the session stays, so each node exchanges the shares of the two plans itself.
+  std::set<std::uint64_t> replicas;
+  // On the same nodes the session stays, with its connections.
   for (const auto is_match : {has_same_plan, is_on_same_nodes})
     for (std::size_t i = 0; i < routes.size(); ++i) {
       const auto found = std::ranges::find_if(present, [&](const Installed& one) { return is_match(one.route, routes[i]); });
-      if (next[i].model || found == present.end()) continue;
+      if (next[i].model || found == present.end() || (i < planned && !replicas.insert(found->replica).second)) continue;
       next[i] = std::move(*found);
       next[i].is_lost = next[i].is_lost || dispatcher_->has_failed(next[i].offered.id);
       present.erase(found);
     }
+  for (std::size_t i = 0; i < routes.size(); ++i) {
+    if (next[i].model) continue;
+    if (i >= planned) next[i].replica = next.front().replica;
+    while (i < planned && !replicas.insert(next[i].replica).second) ++next[i].replica;
+  }
   return next;
+}
+
+void TaskHost::yield_shares(std::size_t planned, Routes& next, const std::vector<ModelRoute>& routes, const Error& refusal,
+                            const Cluster& cluster) {
+  const auto standbys = next.begin() + static_cast<std::ptrdiff_t>(planned);
+  for (const Installed& present : installed()) {
+    const auto stays = std::ranges::find(next, present.model, &Installed::model);
+    if (stays < standbys || !may_be_in_the_way(present.route, refusal, cluster)) continue;
+    const auto heir = std::ranges::find(next.begin(), standbys, present.replica, &Installed::replica);
+    const auto* const wanted =
+        heir == standbys ? nullptr : std::get_if<PlanRoute>(&routes[static_cast<std::size_t>(heir - next.begin())]);
+    present.model->client().yield_shares(wanted != nullptr ? wanted->shares : NodeShares());
+    if (stays != next.end()) stays->has_its_shares = false;
+    const MutexLock lock(mutex_);
+    std::ranges::find(routes_, present.model, &Installed::model)->has_its_shares = false;
+  }
 }
 
 Result<DeployReport> TaskHost::deploy(Installed& installed, const ModelRoute& route, const Cluster& cluster,
@@ -145,7 +159,9 @@ Result<DeployReport> TaskHost::deploy(Installed& installed, const ModelRoute& ro
   if (is_same && installed.has_its_shares && std::get<PlanRoute>(installed.route).shares == std::get<PlanRoute>(route).shares)
     return DeployReport();
   if (!installed.model) {
-    TIDELINE_TRY(installed.model, ModelExecutor::make(loaded_, cluster, transport_, options_.model, route));
+    ModelExecutorOptions own = options_.model;
+    own.account.id += installed.replica;
+    TIDELINE_TRY(installed.model, ModelExecutor::make(loaded_, cluster, transport_, own, route));
     // Their state outlives the routes.
     if (dispatcher_) options_.model.source_gates = installed.model->source_gates();
   }
@@ -154,7 +170,12 @@ Result<DeployReport> TaskHost::deploy(Installed& installed, const ModelRoute& ro
   // Until it has succeeded, the nodes may have either plan.
   installed.is_lost = installed.is_lost || !is_same;
   installed.has_its_shares = false;
-  TIDELINE_TRY(const DeployReport report, installed.model->deploy(route, control));
+  // A standby has other caches.
+  const bool keeps_stages = is_same && (loaded_.gates.empty() || std::get<PlanRoute>(installed.route).stands_in_for ==
+                                                                     std::get<PlanRoute>(route).stands_in_for);
+  TIDELINE_TRY(const bool is_reserved,
+               keeps_stages ? installed.model->client().reserve(std::get<PlanRoute>(route).shares, control.cancel) : false);
+  TIDELINE_TRY(const DeployReport report, is_reserved ? DeployReport() : installed.model->deploy(route, control));
   installed.route = route;
   installed.is_lost = false;
   installed.has_its_shares = true;
@@ -184,20 +205,11 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
   terms.routes.resize(routes.size());
   const auto is_planned = [](const dispatch::RouteTerms& route) { return route.share > 0; };
   const auto needed = static_cast<std::size_t>(std::max<std::ptrdiff_t>(1, std::ranges::count_if(terms.routes, is_planned)));
-  Routes next = match(routes);
+  Routes next = match(routes, needed);
   Result<DeployReport> report = deploy_first(needed, next, routes, cluster, control);
-  if (lacks_room(report) && routes.size() > 1) {
-    // Later routes may return the shares that an earlier one needs.
-    for (std::size_t i = needed; i < routes.size(); ++i)
-      if (next[i].model && may_be_in_the_way(next[i].route, report, cluster)) (void)deploy(next[i], routes[i], cluster, control);
+  if (!report && is_share_refused(report.error()) && (needed > 1 || !installed().empty())) {
+    yield_shares(needed, next, routes, report.error(), cluster);
     report = deploy_first(needed, next, routes, cluster, control);
-    // Requests stay on their route until the next attempt, and would starve there without a share.
-    for (std::size_t i = needed; i < routes.size() && !report; ++i) {
-      const auto* const present = std::get_if<PlanRoute>(&next[i].route);
-      if (next[i].model && is_planned(next[i].offered.terms) && present != nullptr &&
-          present->shares == std::get<PlanRoute>(routes[i]).shares)
-        (void)deploy(next[i], with_shares_of(routes.front(), routes[i]), cluster, control);
-    }
   }
   const bool skips_warm_up = report && std::exchange(has_given_way_, false);
   for (std::size_t i = 0; report && !skips_warm_up && i < needed; ++i) {
@@ -232,7 +244,7 @@ void TaskHost::keep_after_failure(const Routes& next, const Result<DeployReport>
   for (Installed& present : installed()) {
     const auto changed = std::ranges::find(next, present.model, &Installed::model);
     // The present routes give way only now, so that the next attempt has nothing left to upload.
-    if (changed == next.end() && may_be_in_the_way(present.route, report, cluster)) {
+    if (changed == next.end() && !is_share_refused(report.error()) && may_be_in_the_way(present.route, report, cluster)) {
       has_given_way_ = true;
       continue;
     }
@@ -283,7 +295,7 @@ void TaskHost::adopt(Routes next) {
   }
   if (!draining.empty()) abort_draining_ = std::move(draining);
   if (dispatcher_) dispatcher_->offer(contract_, std::move(offered));
-  for (const auto& model : replaced) model->release_shares();
+  for (const auto& model : replaced) model->client().release_shares();
 }
 
 std::shared_ptr<GateTally> TaskHost::tally_of(std::uint32_t plan) const {

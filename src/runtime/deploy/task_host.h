@@ -47,7 +47,7 @@ class TaskHost {
 
   // Make before break: installs the routes that are new, and only then sends requests by them. The others stay as they are, and
   // requests in flight end on their route. A standby that cannot be installed is left out, unless it is the first route. If a
-  // node lacks capacity, its routes that are no longer wanted are removed. `cluster` has the addresses to use.
+  // node lacks memory, its routes that are no longer wanted are removed. `cluster` has the addresses to use.
   // REQUIRES: planned routes come first; there is one route unless TaskHostOptions::dispatch is set.
   Result<DeployReport> apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control,
                              DispatchTerms terms = {});
@@ -82,11 +82,15 @@ class TaskHost {
     bool is_lost = true;  // it has to be deployed, whatever `route` says
     bool is_warm = false;
     bool has_its_shares = false;  // A refused deployment may have lowered them.
+    std::uint64_t replica = 0;    // Each planned route has its own account, since their shares of a gateway add up.
   };
   using Routes = std::vector<Installed>;
 
-  // For each of `routes` the installed one that becomes it, or one without a model.
-  Routes match(const std::vector<ModelRoute>& routes) const;
+  // For each of `routes` the installed one that becomes it, or one without a model. The first `planned` are replicas.
+  Routes match(const std::vector<ModelRoute>& routes, std::size_t planned) const;
+  // After a refused share, the other routes over that node keep no more than the planned ones need.
+  void yield_shares(std::size_t planned, Routes& next, const std::vector<ModelRoute>& routes, const Error& refusal,
+                    const Cluster& cluster);
   Result<DeployReport> deploy(Installed& installed, const ModelRoute& route, const Cluster& cluster, const Control& control);
   // Of the first `count`. Goes on after a route that lacks room, so that the others upload their segments and return shares.
   Result<DeployReport> deploy_first(std::size_t count, Routes& next, const std::vector<ModelRoute>& routes,

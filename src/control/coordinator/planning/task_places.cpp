@@ -20,8 +20,6 @@ using SourcePlan = TaskRunner::SourcePlan;
 
 // The load of a gateway that is promised to tasks while their models are uploaded. The uploads cost it some time too.
 constexpr double kLocalLoad = 0.85;
-// A tenth is well within the margin of a reservation.
-constexpr std::uint32_t kStandbyShareDivisor = 10;
 
 Cluster seen_from(Cluster cluster, std::size_t source) {
   cluster.source = static_cast<NodeId>(source);
@@ -119,9 +117,7 @@ void keep_routes_as_standbys(const SiteFacts& facts, const ManagedTask& task, Pl
       continue;
     if (has_way_to(place.ways, way.source, path.server) || has_two_plans(way.source) || is_withdrawn(task.task, way.plan))
       continue;
-    // A route that keeps the smallest share gets its reservation back without an installation, and so without a key frame.
-    std::erase_if(way.shares, [](const auto& entry) { return entry.second.compute_ppm == 0; });
-    for (auto& [node, share] : way.shares) share = {.compute_ppm = 1, .burst_ms = share.burst_ms};
+    way.shares.clear();
     way.terms.share = 0;
     place.ways.push_back(std::move(way));
   }
@@ -169,21 +165,6 @@ std::vector<SourcePlan> local_ways(const SiteFacts& facts, const PlannedSite& pl
 }
 
 }  // namespace
-
-void share_gateway_with_standbys(const Cluster& cluster, std::vector<SourcePlan>& ways) {
-  for (SourcePlan& local : ways) {
-    const auto reserved = local.shares.find(cluster.nodes[local.path.gateway].name);
-    if (local.is_offloaded() || reserved == local.shares.end()) continue;
-    const auto needs_part = [&](const SourcePlan& way) {
-      return way.is_offloaded() && way.terms.share <= 0 && way.source == local.source && way.shares.contains(reserved->first);
-    };
-    const auto count = static_cast<std::uint32_t>(std::ranges::count_if(ways, needs_part));
-    const std::uint32_t part = count == 0 ? 0 : reserved->second.compute_ppm / kStandbyShareDivisor / count;
-    reserved->second.compute_ppm -= part * count;
-    for (SourcePlan& way : ways)
-      if (needs_part(way)) way.shares.at(reserved->first).compute_ppm += part;
-  }
-}
 
 bool can_lower_rate(const Fleet& site, const FleetTask& task) {
   if (task.drop == "none" && (task.frames.has_readings() || (task.frames.is_on_node() && task.window_hz > 0))) return false;

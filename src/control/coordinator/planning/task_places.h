@@ -27,8 +27,4 @@ struct PlannedSite {
 // REQUIRES: `task.assigned` has the plan and its rate.
 Place place_of(const SiteFacts& facts, const PlannedSite& planned, std::size_t index, const ManagedTask& task, bool is_degraded);
 
-// Moves a part of each local route's reservation to the standbys that lead to servers. On a full gateway they could otherwise not
-// code the frames that would relieve it.
-void share_gateway_with_standbys(const Cluster& cluster, std::vector<TaskRunner::SourcePlan>& ways);
-
 }  // namespace tideline::fleet

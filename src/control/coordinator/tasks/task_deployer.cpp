@@ -1,7 +1,6 @@
 #include "control/coordinator/tasks/task_deployer.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include <fmt/format.h>
@@ -52,13 +51,6 @@ std::shared_ptr<const Cluster> with_standby_links(const Place& place, const Clus
       cluster = std::move(wider);
     }
   return cluster;
-}
-
-// As in wire::Urgency. It outlives the coordinator, as the streams on nodes do.
-std::uint64_t fleet_id_of(const std::string& owner) {
-  std::uint64_t id = 0;
-  std::memcpy(&id, sha256("queue " + owner).bytes.data(), sizeof(id));
-  return id;
 }
 
 // What a deployment needs on its own thread.
@@ -168,8 +160,6 @@ Place TaskDeployer::ready_part(const ManagedTask& task, bool falls_back) const {
     if (is_server_standby || is_local) std::ranges::copy(way.path.nodes(), std::back_inserter(ready.nodes));
     ready.ways.push_back(way);
   }
-  // A node that reads the camera installs its standby without shares.
-  if (!task.task.frames.is_on_node()) share_gateway_with_standbys(*place.cluster, ready.ways);
   return ready;
 }
 
@@ -257,7 +247,8 @@ void TaskDeployer::deploy(ManagedTask& task, const lifecycle::State& before) {
                                 .crops = io_.feeds().crops_of(task.task),
                                 .tile_pool = tile_pool_,
                                 .loss_check = budgets_.check_of(task.task.lossy.folder),
-                                .fleet = fleet_id_of(io_.owner())},
+                                .fleet = wire::account_named("queue " + io_.owner()),
+                                .term = io_.streams().term()},
                       .change = {.ways = attempt->place.ways,
                                  .cluster = with_standby_links(attempt->place, wanted_.cluster()),
                                  .fitted = fitted_variants_of(wanted_.fleet(), wanted_.models(), task.task.model),

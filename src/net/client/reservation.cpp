@@ -1,0 +1,127 @@
+// Changing the shares of a plan that is installed.
+#include <algorithm>
+#include <utility>
+
+#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
+#include "core/codec/video.h"
+#include "net/client/reach.h"
+
+namespace tideline {
+namespace {
+
+wire::Share normalised(wire::Share share) {
+  if (share.link_bytes_per_s == 0) share.link_total_bytes_per_s = 0;
+  return share.compute_ppm == 0 && share.link_bytes_per_s == 0 ? wire::Share{} : share;
+}
+
+// On a node without accounts, a running stage can neither give up a kind of share nor get another. It keeps the smallest.
+wire::Share nearest_share(wire::Share share, const wire::Share& wanted) {
+  if (share.compute_ppm > 0) share.compute_ppm = std::max<std::uint32_t>(1, wanted.compute_ppm);
+  if (share.link_bytes_per_s > 0) share.link_bytes_per_s = std::max<std::uint64_t>(1, wanted.link_bytes_per_s);
+  if (wanted.link_bytes_per_s > 0) share.link_total_bytes_per_s = wanted.link_total_bytes_per_s;
+  if (wanted != wire::Share{}) share.burst_ms = wanted.burst_ms;
+  return normalised(share);
+}
+
+}  // namespace
+
+wire::Share share_of(const NodeShares& shares, const std::string& node, const wire::ProgramStage& stage) {
+  const auto found = shares.find(node);
+  if (found == shares.end()) return {};
+  wire::Share share = found->second;
+  if (!stage.segment && stage.gates.empty()) share.compute_ppm = 0;
+  if (!stage.calls) share.link_bytes_per_s = 0;
+  return normalised(share);
+}
+
+NodeShares ClusterClient::shares_in(const Deployed& plan) {
+  NodeShares shares;
+  const MutexLock lock(mutex_);
+  for (const Deployed::Part& part : plan.parts)
+    for (const wire::ProgramStage& stage : part.stages) {
+      if (!has_share(stage)) continue;
+      wire::Share& most = shares[cluster_.nodes[part.way.destination()].name];
+      most = {.compute_ppm = std::max(most.compute_ppm, stage.share.compute_ppm),
+              .burst_ms = std::max(most.burst_ms, stage.share.burst_ms),
+              .link_bytes_per_s = std::max(most.link_bytes_per_s, stage.share.link_bytes_per_s),
+              .link_total_bytes_per_s = std::max(most.link_total_bytes_per_s, stage.share.link_total_bytes_per_s)};
+    }
+  return shares;
+}
+
+// All stages of a session have the share that was installed last. Copies without video carry it, in an epoch before all plans.
+Status ClusterClient::install_shares(const Deployed::Part& part, wire::Reserve& wanted, OnOldNodes rule,
+                                     const Patience& patience) {
+  Deployed carrier;
+  std::vector<wire::ProgramStage>& copies = carrier.parts.emplace_back(part).stages;
+  for (std::size_t i = 0; i < copies.size(); ++i) {
+    wire::Share& share = wanted.stages[i].share;
+    copies[i].share = nearest_share(copies[i].share, rule == OnOldNodes::kNothing ? wire::Share{} : share);
+    if (rule == OnOldNodes::kExactly && copies[i].share != share)
+      return node_too_old(cluster_.nodes[part.way.destination()].name, "for this change of a reservation");
+    share = copies[i].share;
+    for (Codec* codec : {&copies[i].codec_in, &copies[i].codec_out})
+      if (is_scaled_video(*codec)) *codec = {};
+  }
+  if (std::ranges::none_of(copies, has_share)) return {};
+  TIDELINE_CHECK_OK(install(carrier, patience));
+  uninstall(carrier);
+  return {};
+}
+
+Status ClusterClient::send_shares(std::uint64_t epoch, Deployed::Part& part, const StageShare& share, OnOldNodes rule,
+                                  const Patience& patience) {
+  wire::Reserve wanted{.epoch = epoch};
+  for (const wire::Forward::Hop& hop : part.way.via) wanted.path.push_back(hop.node);
+  for (const wire::ProgramStage& stage : part.stages) wanted.stages.push_back({stage.id, share(stage)});
+  Status sent = manage(part.way, patience, [&](Peer& source, const Peer::Path&) -> Status {
+    if (account_.claim) {
+      TIDELINE_TRY(wanted.claim, account_.claim(source, patience));
+    }
+    return source.reserve(wanted, patience);
+  });
+  if (!sent && sent.error().code == ErrorCode::kUnsupported) sent = install_shares(part, wanted, rule, patience);
+  // A limit holds from the next installation on, even if the node has not heard of it.
+  if (!sent && rule == OnOldNodes::kExactly) return sent;
+  const MutexLock lock(mutex_);
+  for (std::size_t i = 0; i < part.stages.size(); ++i) part.stages[i].share = wanted.stages[i].share;
+  return sent;
+}
+
+Result<bool> ClusterClient::change_shares(Deployed& plan, const NodeShares& shares, const Patience& patience) {
+  for (auto part = plan.parts.rbegin(); part != plan.parts.rend(); ++part) {
+    const auto share = [&](const wire::ProgramStage& stage) {
+      return share_of(shares, cluster_.nodes[part->way.destination()].name, stage);
+    };
+    const Status sent = send_shares(plan.epoch, *part, share, OnOldNodes::kExactly, patience);
+    if (sent) continue;
+    if (is_share_refused(sent.error())) limit_shares(plan, shares, OnOldNodes::kNearest);
+    // The adapter's copy of a cache may not fit into memory.
+    if (sent.error().code == ErrorCode::kNotFound || sent.error().code == ErrorCode::kUnsupported ||
+        (lacks_capacity(sent.error()) && !is_share_refused(sent.error()) && plan.has_expiring_caches()))
+      return false;
+    return sent.error();
+  }
+  return true;
+}
+
+void ClusterClient::limit_shares(Deployed& plan, const NodeShares& most, OnOldNodes rule, bool is_replaced) {
+  const Patience patience = uncancellable(deadline_in(kReleaseTimeout));
+  for (Deployed::Part& part : plan.parts) {
+    const auto limited = [&](const wire::ProgramStage& stage) {
+      const wire::Share limit = share_of(most, cluster_.nodes[part.way.destination()].name, stage);
+      wire::Share share = is_replaced ? nearest_share(stage.share, limit) : stage.share;
+      share.compute_ppm = std::min(share.compute_ppm, limit.compute_ppm);
+      share.link_bytes_per_s = std::min(share.link_bytes_per_s, limit.link_bytes_per_s);
+      return normalised(share);
+    };
+    // The installation of the next plan has changed the kinds of shares that both have.
+    const auto is_affected = [&](const wire::ProgramStage& stage) {
+      return is_replaced ? nearest_share(stage.share, limited(stage)) != limited(stage) : has_share(stage);
+    };
+    if (std::ranges::any_of(part.stages, is_affected)) (void)send_shares(plan.epoch, part, limited, rule, patience);
+  }
+}
+
+}  // namespace tideline
