@@ -73,6 +73,7 @@ void ComputeSlot::await(Lock& lock, Waiter& waiter, Turn& turn, SteadyTime deadl
       if (due >= deadline || waiter.changed.wait_until(waiting, due, is_over)) break;
       const SteadyTime now = std::chrono::steady_clock::now();
       retry_at = now + kShareRetry;
+      if (!beyond->precedence && shared_->queue.is_behind_another_caller(now, turn.ticket_)) continue;
       if (!beyond->share->take(now, beyond->amount, beyond->precedence)) continue;  // another of the session's has it
       turn.is_within_share_ = true;
       turn.ticket_ = shared_->queue.promote(turn.ticket_);

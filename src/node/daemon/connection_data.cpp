@@ -501,6 +501,7 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
   ready.fired = arrived;
   ready.geometry = run->geometry;
   ready.terms = {.spare_rank = run->spare_rank, .urgency = run->urgency};
+  ready.terms.caller = std::hash<std::string>()(owner().empty() ? caller_->name() : owner());
   ready.quantiser = run->quantiser;
   ready.timing = stage->new_timing(inputs);
   ready.timing.receive_ns = nanoseconds(Clock::now() - arrived);

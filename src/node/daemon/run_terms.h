@@ -15,6 +15,7 @@ struct RunTerms {
   // As in queue::Demand.
   const std::atomic<std::uint64_t>* connection_requests = nullptr;
   std::uint64_t number = 0;
+  std::uint64_t caller = 0;
 };
 
 }  // namespace tideline

@@ -170,7 +170,8 @@ queue::Demand Stage::demand_of(const Claim& claim, const std::shared_ptr<RateSha
                                .task = booking().account()},
                        .reservation = account,
                        .connection_requests = claim.terms.connection_requests,
-                       .number = claim.terms.number};
+                       .number = claim.terms.number,
+                       .caller = claim.terms.caller};
   if (urgency.has_deadline) demand.job.deadline = before_transit(claim.deadline - std::chrono::milliseconds(urgency.grace_ms));
   if (urgency.fleet != 0) demand.fleet = scoped_to(options_.principal, urgency.fleet);
   if (account) share = account.get();

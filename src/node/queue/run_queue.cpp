@@ -49,6 +49,7 @@ RunQueue::Task& RunQueue::account_of(SteadyTime now, const Demand& demand) {
   const bool is_reserved = !demand.reservation.expired();
   const std::uint64_t key = task.fleet != 0 || !is_reserved ? task.fleet : demand.job.task;
   Tenant& tenant = tenants_.try_emplace(key, Tenant{.used = Meter(kTenantMemory)}).first->second;
+  if (key == 0) callers_.try_emplace(demand.caller, CallerUse{Meter(kTaskMemory)}).first->second.seen_at = now;
   leave_tenant(task);
   task.tenant = key;
   task.seen_at = now;
@@ -66,6 +67,7 @@ void RunQueue::forget_idle_accounts(SteadyTime now) {
       leave_tenant(task);
   std::erase_if(tasks_, [](const auto& entry) { return !entry.second.tenant; });
   std::erase_if(tenants_, [](const auto& entry) { return entry.second.tasks == 0; });
+  std::erase_if(callers_, [&](const auto& entry) { return now - entry.second.seen_at > kAccountLife; });
 }
 
 RunQueue::Ticket RunQueue::add(SteadyTime now, Demand demand, Waiter& waiter) {
@@ -94,6 +96,15 @@ RunQueue::Ticket RunQueue::promote(const Ticket& ticket) {
   entry.key().tier = 0;
   entry.mapped().demand.job.standing = Standing::kReserved;
   return waiting_.insert(std::move(entry)).position->first;
+}
+
+bool RunQueue::is_behind_another_caller(SteadyTime now, const Ticket& ticket) const {
+  const double own = job_of(now, waiting_.at(ticket)).caller_use;
+  std::size_t seen = 0;
+  for (auto next = waiting_.begin(); own > 0 && next != waiting_.end() && seen++ < kTriageJobsMax; ++next)
+    if (next->first.tier == ticket.tier && next->second.task->tenant == 0U && job_of(now, next->second).caller_use < own)
+      return true;
+  return false;
 }
 
 void RunQueue::count_miss(SteadyTime now, const Entry& entry) {
@@ -128,6 +139,8 @@ void RunQueue::remove(SteadyTime now, const Ticket& ticket, bool is_complete) {
   const Nanos used = entry.demand.workers * (now - entry.started);
   task.used.add(now, used);
   tenants_.at(*task.tenant).used.add(now, used);
+  if (const auto caller = callers_.find(entry.demand.caller); task.tenant == 0U && caller != callers_.end())
+    caller->second.used.add(now, used);
 }
 
 Job RunQueue::job_of(SteadyTime now, const Entry& entry) const {
@@ -140,6 +153,8 @@ Job RunQueue::job_of(SteadyTime now, const Entry& entry) const {
   if (!is_in_fleet && job.standing != Standing::kSpare) job.priority = 0;
   job.task_use = entry.task->used.at(now) / demand.share;
   job.tenant_use = tenant.used.at(now) / std::max(tenant.reserved, demand.share);
+  if (const auto caller = callers_.find(demand.caller); entry.task->tenant == 0U && caller != callers_.end())
+    job.caller_use = caller->second.used.at(now);
   job.has_successor = demand.connection_requests != nullptr && *demand.connection_requests > demand.number;
   return job;
 }

@@ -31,6 +31,7 @@ struct Demand {
   // It has a successor once that counter exceeds its number. The counter must outlive its wait; null: it has none.
   const std::atomic<std::uint64_t>* connection_requests = nullptr;
   std::uint64_t number = 0;
+  std::uint64_t caller = 0;  // Outside fleets, unreserved capacity is divided by this, and then by task.
 };
 
 // Learns what becomes of a waiting request. Its functions must not throw, or call the queue.
@@ -57,6 +58,8 @@ class RunQueue {
   Ticket add(SteadyTime now, Demand demand, Waiter& waiter);
   // The share of a waiting request has caught up. Only the tier of its ticket changes.
   Ticket promote(const Ticket& ticket);
+  // Whether a less served caller waits for the unreserved share too, and so should be promoted before this waiting request.
+  bool is_behind_another_caller(SteadyTime now, const Ticket& ticket) const;
   // Does nothing for a request that was shed. `is_complete`: its run has given a result.
   void remove(SteadyTime now, const Ticket& ticket, bool is_complete);
   // Gives the free workers away.
@@ -99,6 +102,10 @@ class RunQueue {
     std::size_t requests = 0;  // that wait or run
     std::uint64_t misses = 0;  // since its last result on time
   };
+  struct CallerUse {
+    Meter used;
+    SteadyTime seen_at = {};
+  };
   struct Entry {
     Demand demand;
     Task* task = nullptr;
@@ -123,6 +130,7 @@ class RunQueue {
   Entries waiting_, running_, preempted_;
   std::unordered_map<std::uint64_t, Task> tasks_;
   std::unordered_map<std::uint64_t, Tenant> tenants_;
+  std::unordered_map<std::uint64_t, CallerUse> callers_;  // of tenant 0
   std::array<Meter, kTiers> lost_;
   SteadyTime drained_at_;  // No request of the first tier was waiting then.
   SteadyTime swept_at_;

@@ -60,5 +60,46 @@ TEST_F(CameraBesideSensor, RunTimesFromAStallDoNotKeepItOffABusyNode) {
   EXPECT_GE(run_for(10s, 10ms, 100ms), 9);
 }
 
+// Each task asks for 40 % of the node, for a minute. Returns each one's part of the node that gave results on time.
+std::vector<double> parts_of(const std::vector<std::uint64_t>& callers, bool may_drop) {
+  SimulatedEngine<std::pair<std::size_t, Millis>> engine;
+  std::vector<double> parts(callers.size());
+  for (std::size_t tick = 0; tick < 6000; ++tick) {
+    const Millis now(10.0 * static_cast<double>(tick)), due = now + 300ms;
+    for (const auto& run : engine.advance(now, 10ms, 1))
+      if (!run.is_shed && now <= run.payload.second) parts[run.payload.first] += run.work / 60s;
+    const std::size_t task = tick % 10;
+    if (task >= callers.size()) continue;
+    const Job job{.deadline = virtual_time(due), .timeout = virtual_time(due), .may_drop = may_drop, .task = task + 1};
+    engine.add(now, {{task, due}, {.job = job, .order = job.timeout, .caller = callers[task]}, 40ms});
+  }
+  return parts;
+}
+
+TEST(UnreservedCapacity, IsDividedByCallerAndThenByTask) {
+  for (const bool may_drop : {false, true}) {
+    const std::vector<double> parts = parts_of({1, 2, 2, 2, 2, 2, 2}, may_drop);
+    EXPECT_GE(parts[0], 0.95 * 0.4) << may_drop;
+    for (std::size_t task = 1; task < parts.size(); ++task) EXPECT_NEAR(parts[task], 0.1, 0.02) << may_drop;
+  }
+}
+
+TEST(UnreservedCapacity, TheLeastServedCallerIsPromotedFirst) {
+  struct Ignored final : Waiter {
+    void start(bool /*is_preemptible*/) override {}
+    void shed() override {}
+  } waiter;
+  RunQueue queue(1);
+  const auto add = [&](Millis now, std::uint64_t task, std::uint64_t caller) {
+    return queue.add(virtual_time(now), {.job = {.standing = Standing::kBeyondShare, .task = task}, .caller = caller}, waiter);
+  };
+  const auto served = add(0s, 1, 1);
+  queue.step(virtual_time(0s));
+  queue.remove(virtual_time(1s), served, true);
+  const auto greedy = add(1s, 2, 1), modest = add(1s, 3, 2);
+  EXPECT_TRUE(queue.is_behind_another_caller(virtual_time(1s), greedy));
+  EXPECT_FALSE(queue.is_behind_another_caller(virtual_time(1s), modest));
+}
+
 }  // namespace
 }  // namespace tideline::queue

@@ -76,7 +76,7 @@ class Triage {
   }
 
   std::size_t least_served_task(const JobSet& among) const {
-    return least(among, [](const Job& job) { return job.task_use; });
+    return least(among, [](const Job& job) { return std::tuple(job.caller_use, job.task_use); });
   }
 
   // The other workers are taken to become free at even intervals.
@@ -110,7 +110,8 @@ class Triage {
       kept.set(i);
       work += jobs_[i].run.typical;
       while (kept[i] && !fits_safely(jobs_[i], work - jobs_[i].run.typical)) {
-        const std::size_t victim = least(kept, [](const Job& job) { return std::tuple(is_protected(job), -job.task_use); });
+        const std::size_t victim =
+            least(kept, [](const Job& job) { return std::tuple(-job.caller_use, is_protected(job), -job.task_use); });
         kept.reset(victim);
         work -= jobs_[victim].run.typical;
       }
@@ -140,7 +141,10 @@ class Triage {
     const JobSet equals = lesser.any() ? strongest_claims(lesser) : strongest, higher = strongest & ~equals;
     const std::size_t starved = least_served_task(equals);
     const Job& own = jobs_[starved];
-    const auto has_far_more = [&](const Job& job) { return own.task_use < kStarvedUse * job.task_use; };
+    const auto has_far_more = [&](const Job& job) {
+      return own.caller_use < job.caller_use ? own.caller_use < kStarvedUse * job.caller_use
+                                             : own.task_use < kStarvedUse * job.task_use;
+    };
     if (select(equals, has_far_more).none() || own.is_hopeless(pressure_.now + own.run.spread) ||
         fitting_subset(higher, own.run.typical) != higher)
       return std::nullopt;

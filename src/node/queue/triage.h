@@ -36,11 +36,12 @@ struct Job {
   std::int32_t priority = 0;  // within its tenant
   TimeEstimate run = {};
   std::uint64_t task = 0;
-  // A fleet, or a session with a reservation outside any fleet. 0: all other callers.
+  // A fleet, or a task with a reservation outside any fleet. 0: all other callers.
   std::uint64_t tenant = 0;
   // Recent worker time, over the reserved time.
   double task_use = 0;
   double tenant_use = 0;
+  double caller_use = 0;       // Within tenant 0: the recent worker time of all tasks of its caller.
   bool has_successor = false;  // A later request of its connection waits for it.
 
   // From then on its result is of no use.
