@@ -39,7 +39,7 @@ struct TaskAssignment {
   std::vector<std::string> tile_nodes;  // the workers of its last tiles; none once it is cut
   double rate_share = 1;                // the guaranteed part of its rate
   std::string rate_note;                // why that is less than 1
-  bool is_unreserved = false;           // No plan for its slow nodes has room for it, so it keeps its routes without a guarantee.
+  bool is_unreserved = false;           // Its slow or reserved nodes have no room, so it keeps its routes without a guarantee.
   std::string variant_note;             // why its plan has a variant
   bool has_settled_variant = false;     // It has no home, because it last ran a variant while all of its nodes worked.
   bool was_admitted = false;            // A task that has been admitted once gets a lower rate rather than none.

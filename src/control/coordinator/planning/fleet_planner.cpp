@@ -11,6 +11,7 @@
 #include "control/coordinator/planning/plan_gain.h"
 #include "control/coordinator/planning/unavailable_nodes.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
@@ -368,10 +369,16 @@ void FleetPlanner::apply(const PlanningInput& input, const FleetPlan& plan, cons
 bool FleetPlanner::keep_unreserved(ManagedTask& task) {
   TaskAssignment& assigned = task.assigned;
   const SiteFacts facts = speed_.facts();
-  if (!assigned.place || !is_valid(facts.site, facts.profiles, as_planned(facts.site, task), assigned.plan.routes) ||
-      crosses_outage(facts.seen, assigned.place->nodes) || runs_late_frames(task, assigned.plan.routes))
-    return false;
+  if (!assigned.place || crosses_outage(facts.seen, assigned.place->nodes)) return false;
   std::string cause;
+  FleetTask planned = as_planned(facts.site, task);
+  for (const auto& [node, refusal] : task.run.refusals)
+    if (is_share_refused(refusal.cause) && std::ranges::count(assigned.place->nodes, node) > 0 &&
+        std::erase(planned.avoided, node) > 0)
+      cause = fmt::format("others have reserved too much of node '{}'", wanted_.node_name(node));
+  if (!is_valid(facts.site, facts.profiles, planned, assigned.plan.routes) ||
+      (cause.empty() && runs_late_frames(task, assigned.plan.routes)))
+    return false;
   for (const TaskRoute& route : assigned.plan.routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {
       // Nothing would hold it to a power budget, or keep its frames from filling a slow link.

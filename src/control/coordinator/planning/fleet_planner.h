@@ -76,7 +76,7 @@ class FleetPlanner {
   bool runs_late_frames(const ManagedTask& task, const TaskPlacement& routes) const;
   bool fits_beside_other_callers(const Replanned& next, const Outage& proposal) const;
   bool gains_from(const Outage& proposal);
-  // For a task that a plan leaves out. False: it has to stop, for another cause than slow nodes.
+  // For a task that a plan leaves out. False: it has to stop, for another cause than slow or reserved nodes.
   bool keep_unreserved(ManagedTask& task);
   bool is_down(const ManagedTask& task, const Outage& outage) const;
   void adopt(PlanningInput input, Replanned next);

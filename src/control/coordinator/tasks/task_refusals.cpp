@@ -69,6 +69,10 @@ void TaskRefusals::add(ManagedTask& task, const Place& place, std::size_t node, 
   refusal.place = {.ways = {}, .nodes = {}, .cluster = place.cluster};
   for (TaskRunner::SourcePlan way : place.ways) {
     if (!is_planned_on(way, node)) continue;
+    // The server has the model by now, so the route can use its unreserved capacity as a standby.
+    if (is_share_refused(cause) && way.path.gateway != node &&
+        std::ranges::count(task.run.proven, node, [](const auto& known) { return known.path.server; }) == 0)
+      task.run.proven.push_back(way);
     // The other nodes have the reservations of the plan that runs meanwhile.
     std::erase_if(way.shares, [&](const auto& share) { return share.first != wanted_.node_name(node); });
     refusal.place.ways.push_back(std::move(way));
@@ -114,6 +118,8 @@ bool TaskRefusals::follow(ManagedTask& task) {
     if (std::ranges::any_of(refusal.place.ways, is_silent)) {
       // The outage explains a lost connection. Otherwise the rehearsal waits, unless the task has other ways to the node.
       refusal.is_active = !is_offline(refusal.cause) && speed_.facts().seen.dead.contains(node);
+      // A task that ran there without a reservation needs a new place afterwards.
+      if (task.assigned.is_unreserved) refusal.is_active = false;
       cancel_rehearsal(refusal);
     } else if (is_outdated(refusal, node, wanted_.cluster(), speed_.facts().basis)) {
       refusal.is_active = false;
