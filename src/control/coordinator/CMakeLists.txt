@@ -23,7 +23,7 @@ tideline_test(fleet_up_test
   DEPENDS tideline_coordinator tideline_node tideline_platform tideline_zoo onnx_proto sqlite3 tideline_streams)
 tideline_test(recovery_test
   SOURCES recovery_test.cpp
-  DEPENDS tideline_coordinator tideline_queue tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)
+  DEPENDS tideline_coordinator tideline_node tideline_platform tideline_zoo onnx_proto nlohmann_json::nlohmann_json)
 tideline_test(coordinator_parts_test
   SOURCES observed/link_meter_test.cpp observed/observed_test.cpp planning/fleet_planner_test.cpp status/status_test.cpp
           tasks/task_deployer_test.cpp tasks/task_lifecycle_test.cpp wanted/task_options_test.cpp wanted/requests_test.cpp

@@ -438,6 +438,37 @@ TEST(SickServer, OneThatStaysSickIsNamedAndDisturbsNoRoute) {
   }
 }
 
+// The gateway alone would give each camera 2 of its 3 results a second.
+TEST(SickServer, CamerasUseWhatAnotherSiteLeavesOfItsReservation) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, two_cameras());
+  site.world.nodes[kCloud].foreign_share = 1;
+  site.restart();
+  site.run(100s, kRound);
+  for (const auto& [name, host] : site.nodes.hosts) EXPECT_GE(host->on_time, 270) << site.story();
+}
+
+TEST(SickServer, ATaskThatFitsNowhereElseRunsWithoutAReservation) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, two_cameras());
+  site.configuration.gateway_slowdown = 2000;
+  site.world.nodes[kCloud].foreign_share = 1;
+  site.restart();
+  for (int outages = 0; outages < 2; ++outages) {
+    site.set_up(kCloud, true);
+    site.run(30s, kRound);
+    const int before = site.nodes.hosts.at("a")->on_time;
+    site.run(20s, kRound);
+    EXPECT_GE(site.nodes.hosts.at("a")->on_time - before, 58) << site.story();
+    EXPECT_THAT(site.first_task().notes, testing::Contains(testing::HasSubstr("others have reserved too much of node 'cloud'")));
+    site.set_up(kCloud, outages > 0);
+    site.run(20s, kRound);
+  }
+  site.heal();
+  site.run(200s);
+  EXPECT_EQ(site.first_task().rate_share, 1) << site.story();
+}
+
 TEST(SickServer, AnImportantCameraLosesNothingToALinkThatIsNearlyTooSlow) {
   const Fixtures fixtures;
   for (const double speed : {0.02, 0.03, 0.05}) {

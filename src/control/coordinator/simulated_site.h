@@ -1,6 +1,6 @@
 // The nodes and links of test_site.h on a virtual clock, for the simulation in recovery_test.cpp. Nodes keep reservations,
 // refuse, die and slow down, and the uplinks follow a trace. Each source has a real dispatcher, which sends its cameras' frames
-// through the real queues of those nodes, and one deep queue on each link.
+// through the real queues and share books of those nodes, and one deep queue on each link.
 #pragma once
 
 #include <algorithm>
@@ -11,6 +11,7 @@
 
 #include "control/coordinator/coordinator_setup.h"
 #include "core/base/limits.h"
+#include "node/daemon/shares.h"
 #include "node/queue/simulated_engine.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/test_site.h"
@@ -22,6 +23,7 @@ namespace tideline::fleet::simulated {
 inline constexpr std::size_t kCam1 = 0, kGateway1 = 3, kGateway2 = 4, kCloud = 5, kNodes = 6;
 inline constexpr double kUsualCores = 0.01;
 inline constexpr Millis kHeartbeatTime{5000};
+inline constexpr std::uint64_t kForeignAccount = 1, kRehearsalAccount = 2;
 
 struct NodeState {
   bool is_up = true;
@@ -46,6 +48,7 @@ struct World {
 };
 
 class Site;
+using Bookings = std::map<std::size_t, std::shared_ptr<ShareBook::Booking>>;  // by node
 
 // The camera of one task, with its two routes.
 class Host final : public TaskCameras {
@@ -73,10 +76,12 @@ class Host final : public TaskCameras {
 
  private:
   friend class Site;
+  using Bookings = std::map<std::size_t, std::shared_ptr<ShareBook::Booking>>;  // by node
   struct Route {
     dispatch::RouteOffer offer;
     Plan plan;
     std::map<std::size_t, std::uint64_t> sessions = {};  // by node, when it was installed
+    Bookings bookings = {};
   };
 
   bool works(const Route& route) const;
@@ -88,6 +93,7 @@ class Host final : public TaskCameras {
   Site& site_;
   const FleetTask task_;
   const RequestSink sink_;
+  const std::uint64_t account_ = wire::account_named(task_.name);
   CameraRoutes planned_;
   std::vector<Route> routes_;
   dispatch::TaskId id_ = 0;
@@ -98,6 +104,8 @@ class Host final : public TaskCameras {
 };
 
 class Site {
+  std::array<ShareBook, kNodes> books_;  // first: it outlives the bookings of the hosts
+
  public:
   // Without frames, time costs nothing. With them, the coordinator must not be restarted or reloaded.
   Site(const World& world, bool has_frames) : world_(world), has_frames_(has_frames) {}
@@ -185,43 +193,49 @@ class Site {
     status.uptime_ms = static_cast<std::uint64_t>(Millis(std::chrono::steady_clock::now().time_since_epoch() + age).count());
     if (!world_.nodes[node].knows_deadlines) return status;
     status.capabilities = wire::kCapUrgency;
-    status.reserved_ppm = static_cast<std::uint32_t>(reserved_ppm(node, nullptr));
+    status.reserved_ppm = book_of(node).reserved_ppm();
     return status;
   }
 
-  double reserved_ppm(std::size_t node, const Host* except) const {
-    const std::string& name = fleet_.cluster.nodes[node].name;
-    double ppm = world_.nodes[node].foreign_share * limits::kShareMax;
+  // After the bookings of lost sessions have ended, and the other site has asked for its share.
+  ShareBook& book_of(std::size_t node) {
     for (const auto& [task, host] : hosts)
-      if (host.get() != except && host->planned_.shares.contains(name) && host->works())
-        ppm += host->planned_.shares.at(name).compute_ppm;
-    return ppm;
+      for (Host::Route& route : host->routes_)
+        if (route.bookings.contains(node) && route.sessions.at(node) != session_of(node)) route.bookings.erase(node);
+    const auto ppm = static_cast<std::uint32_t>(world_.nodes[node].foreign_share * limits::kShareMax);
+    if (auto booked = books_[node].book({.account = kForeignAccount}, {.compute_ppm = ppm})) foreign_[node] = std::move(*booked);
+    return books_[node];
   }
 
-  // Without `shares`, nothing is installed. The reservations of `replaced` do not count.
-  Status check(const Plan& plan, const std::optional<NodeShares>& shares, const Host* replaced) const {
+  // Without `shares`, nothing is installed.
+  Result<Bookings> check(const Plan& plan, const std::optional<NodeShares>& shares, std::uint64_t account = kRehearsalAccount) {
+    Bookings bookings;
     for (const std::string& name : plan.route) {
       const std::size_t index = node_index(fleet_.cluster, name);
       const NodeState& node = world_.nodes.at(index);
-      const auto refusal = [&](ErrorCode code, const char* why) { return Error{code, fmt::format("node {}: {}", name, why)}; };
+      const auto refusal = [&](ErrorCode code, const std::string& why) {
+        return Error{code, fmt::format("node {}: {}", name, why)};
+      };
       if (!node.is_up || (index == kCloud && is_server_silent())) return Error{ErrorCode::kDisconnected, "no connection"};
       if (node.is_store_full && !server_has_model()) return refusal(ErrorCode::kOverloaded, "[store] the disk is full");
       if (node.refusal && shares) return refusal(*node.refusal, "it refuses");
       if (!shares || !shares->contains(name)) continue;
-      if (reserved_ppm(index, replaced) + shares->at(name).compute_ppm > 1.001 * limits::kShareMax)
-        return refusal(ErrorCode::kOverloaded, "cannot reserve");
+      const auto booked = book_of(index).book({.account = account, .session = wire::new_session_in(account)}, shares->at(name));
+      if (!booked) return refusal(booked.error().code, booked.error().message);
+      bookings[index] = *booked;
     }
-    return {};
+    return bookings;
   }
 
   void advance_transfers(Millis time) {
-    if (!transfers_.empty() && !server_has_model() && check(transfers_.front().plan, std::nullopt, nullptr) &&
+    if (!transfers_.empty() && !server_has_model() && check(transfers_.front().plan, std::nullopt) &&
         (uploaded_ += uplink_ * time) >= world_.upload_time) {
       stored_at_boot_ = world_.nodes[kCloud].boots;
       uploaded_ = Millis(0);
     }
     transfers_.remove_if([&](Transfer& transfer) {
-      Status outcome = check(transfer.plan, transfer.reserved, nullptr);
+      const auto checked = check(transfer.plan, transfer.reserved);
+      Status outcome = checked ? Status() : checked.error();
       if (outcome && !server_has_model()) return false;
       if (outcome && transfer.reserved && world_.nodes[kCloud].fails_requests)
         outcome = Error{ErrorCode::kInternal, "node cloud: the engine has failed"};
@@ -302,7 +316,7 @@ class Site {
     const bool is_reserved = share != host.planned_.shares.end() && share->second.compute_ppm > 0;
     queue::Demand demand{.job = {.standing = work.is_spare() ? queue::Standing::kSpare : queue::Standing::kReserved,
                                  .priority = static_cast<std::int32_t>(host.task_.priority),
-                                 .task = std::hash<std::string>()(host.task_.name) + work.action.route},
+                                 .task = host.account_},
                          .order = queue::virtual_time(work.began + host.task_.deadline),
                          .share = is_reserved ? static_cast<double>(share->second.compute_ppm) / limits::kShareMax : 1};
     if (!world_.nodes[node].knows_deadlines) return demand;
@@ -318,7 +332,8 @@ class Site {
     work.queued_at = now_;
     if (stage.lane.is_link()) return queues_[stage.lane].push_back(std::move(work));
     const queue::Demand demand = demand_of(work, stage.lane.to);
-    engines_[stage.lane.to].add(now_, {std::move(work), demand, stage.left, std::hash<double>()(stage.left.count())});
+    const dispatch::RouteId route = work.action.route;
+    engines_[stage.lane.to].add(now_, {std::move(work), demand, stage.left, std::hash<double>()(stage.left.count())}, route);
   }
 
   Millis next_event(Millis until) const {
@@ -399,6 +414,7 @@ class Site {
   std::optional<std::uint64_t> stored_at_boot_;
   Millis uploaded_{0};
   std::list<Transfer> transfers_;
+  Bookings foreign_;
   std::map<std::size_t, dispatch::Dispatcher> dispatchers_;      // by source
   std::map<SiteResource, std::list<Work>> queues_;               // by link
   std::map<std::size_t, queue::SimulatedEngine<Work>> engines_;  // by node
@@ -422,9 +438,10 @@ inline Host::Route Host::install(const Plan& plan, const dispatch::RouteTerms& t
 inline Status Host::deploy(std::size_t /*source*/, const CameraRoutes& routes, const Cluster& /*cluster*/,
                            const CancelToken& /*cancel*/) {
   ++deployments;
-  TIDELINE_CHECK_OK(site_.check(routes.plan, routes.shares, this));
+  TIDELINE_TRY(Bookings booked, site_.check(routes.plan, routes.shares, account_));
   std::vector<Route> next{install(routes.plan, routes.terms)};
-  if (const auto& standby = routes.standby; site_.has_frames_ && standby && site_.check(standby->plan, NodeShares(), this))
+  next.front().bookings = std::move(booked);
+  if (const auto& standby = routes.standby; site_.has_frames_ && standby && site_.check(standby->plan, NodeShares(), account_))
     next.push_back(install(standby->plan, standby->terms));
   routes_ = std::move(next);
   planned_ = routes;

@@ -51,11 +51,11 @@ class SimulatedEngine {
     bool is_shed = false;
   };
 
-  // Each task has one connection.
-  void add(Millis now, Run run) {
+  // Each route of a task has one connection.
+  void add(Millis now, Run run, std::uint64_t route = 0) {
     run.demand.times = &times_[run.segment];
-    run.demand.connection_requests = &requests_[run.demand.job.task];
-    run.demand.number = ++requests_[run.demand.job.task];
+    run.demand.connection_requests = &requests_[run.demand.job.task + route];
+    run.demand.number = ++requests_[run.demand.job.task + route];
     enter(now, entries_.emplace_back(std::move(run)));
     step(now);
   }
@@ -129,7 +129,7 @@ class SimulatedEngine {
   RunQueue queue_{1};
   std::list<Entry> entries_;
   std::map<std::uint64_t, RecentTimes> times_;                    // by segment
-  std::map<std::uint64_t, std::atomic<std::uint64_t>> requests_;  // by task
+  std::map<std::uint64_t, std::atomic<std::uint64_t>> requests_;  // by connection
 };
 
 }  // namespace tideline::queue
