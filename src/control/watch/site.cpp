@@ -17,6 +17,7 @@
 #include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/reading_source.h"
+#include "core/endpoints/sink_formats.h"
 #include "core/endpoints/sink_options.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/environment.h"
@@ -353,7 +354,7 @@ std::string sink_yaml(const AnswerSink& sink) {
     if (!value->empty()) keys.push_back(fmt::format("{}: {}", key, yaml_text(*value)));
   if (sink.picture) keys.emplace_back("picture: true");
   if (sink.home_assistant) keys.emplace_back("home_assistant: true");
-  if (sink.notifies()) keys.emplace_back(sink.format == AnswerSink::Format::kNtfy ? "format: ntfy" : "format: chat");
+  if (sink.notifies()) keys.push_back(fmt::format("format: {}", format_name(sink)));
   if (sink.is_mqtt5) keys.emplace_back("version: 5");
   if (sink.bytes_max != AnswerSink{}.bytes_max) keys.push_back(fmt::format("bytes: {}B", sink.bytes_max));
   for (std::string& key : answers::filter_keys(sink.filter)) keys.push_back(std::move(key));

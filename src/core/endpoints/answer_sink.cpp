@@ -17,6 +17,7 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/endpoints/http_address.h"
+#include "core/endpoints/sink_formats.h"
 #include "core/endpoints/zone.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
@@ -142,11 +143,11 @@ Status read_post(YamlMap& map, const YamlNode& post, AnswerSink& sink) {
   TIDELINE_TRY(sink.picture, map.optional("picture").boolean_or(false));
   const YamlNode format = map.optional("format");
   TIDELINE_TRY(const std::string name, format.text_or("json"));
-  if (name == "ntfy") sink.format = AnswerSink::Format::kNtfy;
-  if (name == "chat") sink.format = AnswerSink::Format::kChat;
-  if (name != "json" && !sink.notifies()) return format.error("expected json, ntfy or chat");
-  if (name == "chat" && sink.picture)
-    return format.error("`format: chat` sends only text: remove `picture`, or use `format: ntfy`");
+  const auto known = std::ranges::find(kSinkFormats, name, &SinkFormat::name);
+  if (known == kSinkFormats.end()) return format.error("expected json, ntfy or chat");
+  sink.format = known->format;
+  if (sink.picture && !known->takes_picture)
+    return format.error("`format: " + name + "` sends only text: remove `picture`, or use `format: ntfy`");
   return {};
 }
 

@@ -12,6 +12,7 @@
 #include "core/base/characters.h"
 #include "core/base/hash.h"
 #include "core/base/text.h"
+#include "core/endpoints/sink_formats.h"
 #include "runtime/sinks/sink_label.h"
 
 namespace tideline::answers {
@@ -79,7 +80,8 @@ Destination destination_of(const AnswerSink& sink, const std::string& store) {
     }
     // An entry without `picture` has a queue of its own, unless the outlet finds that nothing else differs.
     if (sink.picture || sink.notifies()) user = fmt::format("{}\n{}\n{}", user, sink.picture, sink.notifies());
-    if (sink.format == AnswerSink::Format::kChat) user += "\nchat";
+    // Stored spools of ntfy have no format in their names.
+    if (sink.notifies() && sink.format != AnswerSink::Format::kNtfy) user += fmt::format("\n{}", format_name(sink));
   }
   // Only where they are set, so that the spools of other sinks keep their names.
   if (sink.is_mqtts || !sink.certificate_file.empty() || !sink.client_id.empty())

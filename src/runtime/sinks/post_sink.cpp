@@ -110,8 +110,12 @@ class PostSink : public Sink {
   }
 
   PostContent content_of(const Event& event, std::string_view jpeg) const {
-    if (config_.format == AnswerSink::Format::kChat) return chat_content(event, wall_ms());
-    return config_.notifies() ? ntfy_content(event, jpeg, wall_ms()) : json_content(event, jpeg);
+    switch (config_.format) {
+      case AnswerSink::Format::kChat: return chat_content(event, wall_ms());
+      case AnswerSink::Format::kNtfy: return ntfy_content(event, jpeg, wall_ms());
+      case AnswerSink::Format::kJson: break;
+    }
+    return json_content(event, jpeg);
   }
 
   // A server may repeat the request in its reply, and any long part of the address may be a secret.

@@ -6,13 +6,14 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
+#include "core/endpoints/sink_formats.h"
 #include "runtime/sinks/destination.h"
 
 namespace tideline::answers {
 
 std::string sink_label(const AnswerSink& sink) {
   std::vector<std::string> words;
-  if (sink.notifies()) words.emplace_back(sink.format == AnswerSink::Format::kChat ? "chat" : "ntfy");
+  if (sink.notifies()) words.emplace_back(format_name(sink));
   words.insert(words.end(), sink.filter.classes.begin(), sink.filter.classes.end());
   words.insert(words.end(), sink.filter.zones.begin(), sink.filter.zones.end());
   if (sink.filter.visits) words.emplace_back("visits");
