@@ -80,7 +80,8 @@ TEST_F(Accounts, TheSharesOfReplicasAddUp) {
   ASSERT_EQ(apply(host, {split(80, 50), local(0)}), "");
   ASSERT_EQ(apply(host, {local(50), split(40, 20)}, 2), "");
   EXPECT_TRUE(has_reserved(90, 20));
-  ASSERT_EQ(apply(host, {split(80, 50)}), "");
+  // The gateway may not have ended the first route's session yet.
+  ASSERT_TRUE(soon([&] { return apply(host, {split(80, 50)}).empty(); }));
   EXPECT_TRUE(has_reserved(80, 50));
 }
 

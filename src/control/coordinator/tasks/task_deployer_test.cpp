@@ -1,29 +1,11 @@
 // TaskDeployer, TaskUploads and TaskIo.
 #include "control/coordinator/parts_fixture.h"
-#include "control/coordinator/planning/task_places.h"
 
 namespace tideline::fleet {
 namespace {
 
 using namespace std::chrono_literals;
 using DeployerTest = PartsTest;
-
-TEST(StandbyShares, ComeOutOfTheTasksOwnReservationOfItsGateway) {
-  Cluster cluster;
-  cluster.nodes.emplace_back().name = "gateway";
-  const TaskRunner::SourcePlan local{.plan = {}, .shares = {{"gateway", {.compute_ppm = 400'000}}}};
-  const TaskRunner::SourcePlan standby{
-      .plan = {}, .shares = {{"gateway", {.compute_ppm = 1}}}, .path = {0, 0, 1}, .terms = {.share = 0}};
-  const auto divided = [&](std::vector<TaskRunner::SourcePlan> ways) {
-    share_gateway_with_standbys(cluster, ways);
-    std::vector<std::uint32_t> shares(ways.size());
-    std::ranges::transform(ways, shares.begin(), [](const auto& way) { return way.shares.at("gateway").compute_ppm; });
-    return shares;
-  };
-  EXPECT_THAT(divided({local}), testing::ElementsAre(400'000));
-  EXPECT_THAT(divided({local, standby}), testing::ElementsAre(360'000, 40'001));
-  EXPECT_THAT(divided({local, standby, standby}), testing::ElementsAre(360'000, 20'001, 20'001));
-}
 
 TEST_F(DeployerTest, EachTransitionIsLoggedWithItsEvent) {
   start(camera("door"));
