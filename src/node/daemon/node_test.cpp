@@ -42,6 +42,28 @@ TEST(ClusterClientTest, WaitsForANodeNoLongerThanItIsTold) {
   EXPECT_GE(silent.waited_until, asked + std::chrono::milliseconds(20));
 }
 
+TEST(ClusterClientTest, TheWaitForAnotherThreadsConnectionCanBeCancelled) {
+  struct Hanging final : Transport {
+    Result<std::unique_ptr<Connection>> connect(const Address&, SteadyTime, const CancelToken* cancel) override {
+      entered.cancel();
+      (void)cancel->wait_for(std::chrono::seconds(60));
+      return Error{ErrorCode::kDisconnected, "[test] nobody answers"};
+    }
+    Result<std::unique_ptr<Listener>> listen(const Address&) override { return Error{ErrorCode::kUnsupported, "[test]"}; }
+    CancelToken entered;
+  } hanging;
+  Cluster cluster;
+  cluster.nodes.push_back({.name = "camera", .host = "127.0.0.1", .port = 1});
+  ClusterClient client(hanging, cluster);
+  const CancelToken first, second;
+  const auto connecting = std::async(std::launch::async, [&] { return client.peer(0, {kNoDeadline, first}); });
+  ASSERT_TRUE(hanging.entered.wait_for(std::chrono::seconds(60)));
+  auto waiting = std::async(std::launch::async, [&] { return client.peer(0, {kNoDeadline, second}); });
+  second.cancel();
+  EXPECT_EQ(waiting.get().error().code, ErrorCode::kCancelled);
+  first.cancel();
+}
+
 TEST(ComputeSlotTest, FirstComeFirstServedWithinLimits) {
   ComputeSlot slot;
   const CancelToken never;
