@@ -225,7 +225,7 @@ TEST_F(ClusterTest, AStatusRequestToAFrozenNodeCanBeCancelled) {
   freeze(local_->process(0));
   const CancelToken cancel;
   cancel.cancel();
-  const auto status = camera->status({uncancellable(deadline_in(kTimeout)), cancel});
+  const auto status = camera->status({deadline_in(kTimeout), cancel});
   ::kill(local_->process(0), SIGCONT);
   ASSERT_FALSE(status);
   EXPECT_EQ(status.error().code, ErrorCode::kCancelled) << status.error().message;
