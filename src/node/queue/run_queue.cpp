@@ -180,7 +180,11 @@ void RunQueue::step(SteadyTime now) {
     }
     Pressure pressure{.now = now, .workers = workers_, .is_saturated = now - drained_at_ > kSaturationTime};
     for (std::size_t tier = 0; tier < kTiers; ++tier) pressure.loss[tier] = lost_[tier].at(now) / workers_;
-    const Verdict verdict = triage(jobs_, pressure);
+    Verdict verdict = triage(jobs_, pressure);
+    // A run that times out can leave its successor too little time, and so on for good. Every other one is therefore given up.
+    if (verdict.next && now + jobs_[*verdict.next].run.typical > jobs_[*verdict.next].timeout &&
+        tasks_.at(jobs_[*verdict.next].task).misses % 2 == 1)
+      verdict.shed.set(*std::exchange(verdict.next, std::nullopt));
     auto chosen = waiting_.end(), next = waiting_.begin();
     for (std::size_t i = 0; i < jobs_.size(); ++i) {
       const auto entry = next++;

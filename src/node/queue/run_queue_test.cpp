@@ -60,6 +60,31 @@ TEST_F(CameraBesideSensor, RunTimesFromAStallDoNotKeepItOffABusyNode) {
   EXPECT_GE(run_for(10s, 10ms, 100ms), 9);
 }
 
+// A connection hands over its next request only when the previous one has ended.
+TEST(RunQueue, ASingleCallerJustAboveTheCapacityKeepsMostResults) {
+  struct Outcome final : Waiter {
+    void start(bool) override { has_started = true; }
+    void shed() override {}
+    bool has_started = false;
+  };
+  RunQueue queue(1);
+  SteadyTime now = virtual_time(0ms);
+  int results = 0;
+  for (int n = 0; n < 100; ++n) {
+    const SteadyTime sent = virtual_time(n * 526ms), timeout = sent + 900ms;
+    now = std::max(now, sent);
+    Outcome outcome;
+    const auto ticket =
+        queue.add(now, {.job = {.timeout = timeout, .run = {.typical = 600ms}, .task = 1}, .order = timeout}, outcome);
+    queue.step(now);
+    if (!outcome.has_started) continue;
+    now = std::min(now + 600ms, timeout + 1ms);
+    results += now <= timeout ? 1 : 0;
+    queue.remove(now, ticket, now <= timeout);
+  }
+  EXPECT_GE(results, 70);
+}
+
 // Each task asks for 40 % of the node, for a minute. Returns each one's part of the node that gave results on time.
 std::vector<double> parts_of(const std::vector<std::uint64_t>& callers, bool may_drop) {
   SimulatedEngine<std::pair<std::size_t, Millis>> engine;
