@@ -47,13 +47,13 @@ CODE_STREAMS, QUANTISER, QUIET_POLLS, STREAM_DISPATCH, FETCH = 36, 39, 41, 55, 5
 EVERY_FRAME, RESULT_TYPES, STRINGS, ZONE_STAYS, TASK_PROGRAMS = 47, 48, 52, 53, 54
 GATEWAY_MERGE, GROUP_SINKS, HEDGES, SHARED_CONTROL, PIECES, COMPACT_FRAMES = 56, 57, 60, 61, 62, 63
 # They came together, so `doctor` names only the first.
-URGENCY, CORE_SPEEDS, ACCOUNTS = 42, 43, 49
+URGENCY, CORE_SPEEDS, ACCOUNTS, LOAD = 42, 43, 49, 59
 FEATURES = {EVERY_FRAME: "`drop: none`", RESULT_TYPES: "magnitudes", STRINGS: "string tensors", ZONE_STAYS: "minimum stay",
             TASK_PROGRAMS: "second models on its own sources", GATEWAY_MERGE: "merging tiles", GROUP_SINKS: "sinks of groups",
             HEDGES: "hedging", SHARED_CONTROL: "shared heartbeats", PIECES: "uploads without the weights",
             COMPACT_FRAMES: "compact frames", CODE_STREAMS: "a bottleneck's codes", QUANTISER: "encoding the video",
             STREAM_DISPATCH: "spare capacity and `max_loss`", FETCH: "fetching models", QUIET_POLLS: "quiet polls",
-            URGENCY: "deadlines and priorities", CORE_SPEEDS: "deadlines and priorities", ACCOUNTS: "deadlines and priorities"}
+            **dict.fromkeys((URGENCY, CORE_SPEEDS, ACCOUNTS, LOAD), "deadlines and priorities")}
 NODE_SINK = "http-a"
 FLEET = Fleet(sinks=("file", "mqtt-a"), tasks=(Task("door", 0, "gateway", ("file", "mqtt-a", NODE_SINK)),
                                                Task("hall", 2, "coordinator", ("file", "http-b"))))

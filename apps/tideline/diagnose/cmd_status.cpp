@@ -80,6 +80,7 @@ nlohmann::json to_json(const wire::NodeStatus& status) {
           {"requests_done", status.requests_done},
           {"requests_failed", status.requests_failed},
           {"requests_running", status.requests_running},
+          {"load", status.load_ppm / 1e6},
           {"draining", status.draining},
           {"streams", status.streams},
           {"certificate_expiry_unix_s",
@@ -268,7 +269,8 @@ class SiteStatus {
                      status->requests_failed,
                      status->workers,
                      printable(status->version),
-                     expiry_cell(*status)});
+                     expiry_cell(*status),
+                     {fmt::format("{:.0f} %", status->load_ppm / 1e4), status->load_ppm / 1e6}});
     if (status->version != version())
       node_table_.add_note(
           fmt::format("  this program is version {}; `tideline doctor` names what {} lacks, if anything", version(), name));
@@ -296,7 +298,8 @@ class SiteStatus {
                      {"failed", "requests_failed"},
                      {"workers", "workers"},
                      {"version", "version", Table::kLeft},
-                     {"certificate expires", "certificate_expiry_unix_s", Table::kLeft}}};
+                     {"certificate expires", "certificate_expiry_unix_s", Table::kLeft},
+                     {"load", "load"}}};
   Table link_table_{{{"from", "from", Table::kLeft},
                      {"to", "to", Table::kLeft},
                      {"rtt", "rtt_ms"},

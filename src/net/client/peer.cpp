@@ -198,7 +198,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   hello.session = options_.session;
   hello.name = options_.own_name;
   hello.message = options_.on_behalf_of;
-  hello.capabilities |= wire::kCapDenials | wire::kCapHedges | wire::kCapQuietPolls;
+  hello.capabilities |= wire::kCapDenials | wire::kCapHedges | wire::kCapQuietPolls | wire::kCapLoad;
   const auto theirs = channel->greet(hello, patience.deadline);
   if (!theirs) return patience.cancelled() ? interrupted() : theirs.error();
   if (kind == wire::ConnectionKind::kControl) capabilities_ = theirs->capabilities;

@@ -26,6 +26,7 @@ std::vector<StageReport> stage_reports(std::vector<wire::StageTiming> timings, c
     stage.decode = milliseconds(timing.decode_ns);
     stage.encode = milliseconds(timing.encode_ns);
     stage.path = timing.path;
+    stage.load = timing.load_percent / 100.0;
     const Millis call_total = milliseconds(timing.send_ns + timing.wait_ns + timing.return_ns);
     if (call_total > Millis(0) && i + 1 < timings.size()) {
       // The next node's total begins at its RUN's header; what it spent receiving the payload is the link's time, not its own.

@@ -25,6 +25,9 @@ struct StageReport {
   Millis decode{0};   // of tensors that came in a codec
   Millis encode{0};   // of those that leave in one
   wire::StageTiming::Path path = {};
+  double load = 0;  // as wire::StageTiming::load_percent, from 0 to 1
+  // Its predicted time over that of the route's planned cut, if the request took another. 0: that cut runs nothing here.
+  double work = 1;
 };
 
 // Where a result comes from when the whole model did not compute it for this request. Events carry it
@@ -54,6 +57,7 @@ struct RunAnswer {
   std::vector<StageReport> overtaken = {};
   // The input differs from the planned size by more than a tenth, so its times say nothing about the hosts.
   bool is_other_size = false;
+  std::string route = {};  // "split camera 0-3 | server 4-30", if a dispatcher chose it
 };
 
 // What the client knows of a plan's stages beforehand: by stage, the first one of the same visit of its node (itself, unless it

@@ -202,8 +202,12 @@ void visit(Codec& codec, Ref<Codec, RunResult> message) {
   });
   // Behind the rest, and only as far as there is something to say.
   std::vector<StageCoding> codings = codings_of(message.stages);
+  const auto has_loads = [&] {
+    return std::ranges::any_of(message.stages, [](const StageTiming& timing) { return timing.load_percent > 0; });
+  };
   const auto has_paths = [&] {
-    return std::ranges::any_of(message.stages, [](const StageTiming& timing) { return timing.path != StageTiming::Path(); });
+    return has_loads() ||
+           std::ranges::any_of(message.stages, [](const StageTiming& timing) { return timing.path != StageTiming::Path(); });
   };
   if constexpr (Codec::kReading) {
     if (codec.at_end()) return;
@@ -246,7 +250,12 @@ void visit(Codec& codec, Ref<Codec, RunResult> message) {
     codec.number(timing.path.bytes_per_s);
     codec.number(timing.path.backlog_bytes);
   }
-  codec.require(has_paths(), "has only empty link measurements");
+  if (!has_trailer(codec, has_loads())) return codec.require(has_paths(), "has only empty link measurements");
+  for (auto& timing : message.stages) {
+    codec.number(timing.load_percent);
+    codec.require(timing.load_percent <= 100, "has an invalid load");
+  }
+  codec.require(has_loads(), "has only empty loads");
 }
 
 template <class Codec>

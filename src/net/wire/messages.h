@@ -309,6 +309,8 @@ struct Share {
 inline constexpr std::uint64_t kCapSharedCaches = std::uint64_t{1} << 46U;
 // Run::spare_rank, StageTiming::path and StartStream::hedging.
 inline constexpr std::uint64_t kCapHedges = std::uint64_t{1} << 60U;
+// StageTiming::load_percent.
+inline constexpr std::uint64_t kCapLoad = std::uint64_t{1} << 59U;
 // Stages that encode "h264:qpN", and Run::quantiser.
 inline constexpr std::uint64_t kCapQuantiser = std::uint64_t{1} << 39U;
 // MeasureModel::wants_speeds.
@@ -525,6 +527,8 @@ struct StageTiming {
     bool operator==(const Path&) const = default;
   };
   Path path = {};
+  // The recent utilisation of the node's workers, by all callers. 0: it is below half. Only to a peer with kCapLoad.
+  std::uint8_t load_percent = 0;
   bool operator==(const StageTiming&) const = default;
 };
 // The answer to RUN. Payload as there.

@@ -12,6 +12,9 @@ namespace {
 
 // A request whose share has gone to another one asks again after this time at the earliest.
 constexpr std::chrono::milliseconds kShareRetry{2};
+// With a shorter memory, a request would mostly measure its own run.
+constexpr double kRecentTurns = 8;
+constexpr Millis kRecentTimeMin{500};
 
 queue::Standing standing_of(const std::optional<ComputeSlot::Beyond>& beyond) {
   using enum queue::Standing;
@@ -41,7 +44,8 @@ class ComputeSlot::Waiter final : public queue::Waiter {
 
 void ComputeSlot::Shared::step(SteadyTime now) {
   queue.step(now);
-  load.set(now, 1 - static_cast<double>(queue.free_workers()) / workers);
+  recent_load.set_memory(std::max(kRecentTimeMin, kRecentTurns * turn_time / workers));
+  for (LoadMeter* const meter : {&load, &recent_load}) meter->set(now, 1 - static_cast<double>(queue.free_workers()) / workers);
 }
 
 void ComputeSlot::preempt(Lock& lock) {
@@ -109,6 +113,7 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
   shared_->step(now);
   const bool has_waited = waiter.state == kWaiting;
   if (has_waited) await(lock, waiter, turn, deadline, cancel, beyond);
+  turn.started_ = has_waited ? std::chrono::steady_clock::now() : now;
   if (waiter.state == kPreemptible) {
     shared_->wanted.emplace(turn.ticket_.number, turn.wanted_.emplace());
     if (queue.is_preempted(turn.ticket_)) turn.wanted_->cancel();
@@ -126,6 +131,11 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
 double ComputeSlot::load() const {
   const std::lock_guard lock(shared_->mutex);
   return shared_->load.at(std::chrono::steady_clock::now());
+}
+
+double ComputeSlot::recent_load() const {
+  const std::lock_guard lock(shared_->mutex);
+  return shared_->recent_load.at(std::chrono::steady_clock::now());
 }
 
 bool ComputeSlot::is_free() const {
@@ -146,6 +156,7 @@ void ComputeSlot::Turn::end(SteadyTime now, bool is_complete) {
   const auto shared = std::exchange(shared_, nullptr);
   const std::lock_guard lock(shared->mutex);
   shared->queue.remove(now, ticket_, is_complete);
+  if (is_complete) shared->turn_time += (now - started_ - shared->turn_time) / kRecentTurns;
   shared->wanted.erase(ticket_.number);
   shared->step(now);
 }

@@ -46,6 +46,7 @@ class ComputeSlot {
     std::optional<CancelToken> wanted_;
     queue::RunQueue::Ticket ticket_;
     bool is_within_share_ = true;
+    SteadyTime started_;
   };
   // A request that its share did not have room for: which share, and for how much of the engine.
   struct Beyond {
@@ -61,6 +62,8 @@ class ComputeSlot {
                        const std::optional<Beyond>& beyond = std::nullopt, bool is_exclusive = false, queue::Demand demand = {});
   // The utilisation of all workers together over the last seconds, 0 to 1.
   double load() const;
+  // The same over the last few runs, and at least half a second.
+  double recent_load() const;
   std::size_t waiting() const;
   // Whether a request would get a worker at once.
   bool is_free() const;
@@ -81,7 +84,8 @@ class ComputeSlot {
     std::mutex mutex;
     // Guarded by mutex:
     queue::RunQueue queue;
-    LoadMeter load;
+    LoadMeter load, recent_load;
+    Millis turn_time{0};                          // a recent mean
     std::map<std::uint64_t, CancelToken> wanted;  // of the turns that may be preempted, by ticket
 
     // With the mutex.

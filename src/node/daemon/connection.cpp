@@ -154,6 +154,7 @@ Status NodeConnection::greet() {
                          wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms |
                          wire::kCapStreamDispatch;
   ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges | wire::kCapQuantiser | wire::kCapUrgency | wire::kCapCoreSpeeds;
+  ours.capabilities |= wire::kCapLoad;
   ours.role = wire::Role::kNode;
   ours.capabilities |= wire::kCapPieces | wire::kCapFetch | wire::kCapCodeStreams | wire::kCapAccounts;
   ours.capabilities |=

@@ -1,5 +1,5 @@
 // LoadMeter: how much of the last seconds something was busy. An average that forgets: what was t seconds ago counts for
-// exp(-t / 10). Not thread-safe.
+// exp(-t / memory). Not thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -19,12 +19,11 @@ class LoadMeter {
     busy_ = busy;
   }
   // 0 to 1. `now` never goes back.
-  double at(SteadyTime now) const {
-    constexpr double kForgetsIn = 10;  // seconds
-    return busy_ + (share_ - busy_) * std::exp(-std::chrono::duration<double>(now - since_).count() / kForgetsIn);
-  }
+  double at(SteadyTime now) const { return busy_ + (share_ - busy_) * std::exp((since_ - now) / memory_); }
+  void set_memory(Millis memory) { memory_ = memory; }
 
  private:
+  Millis memory_{10'000};
   double share_ = 0;
   double busy_ = 0;
   SteadyTime since_{};

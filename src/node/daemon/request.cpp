@@ -1,6 +1,7 @@
 #include "node/daemon/request.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include <fmt/format.h>
@@ -143,7 +144,12 @@ void Request::answer(std::unique_ptr<Request> request) {
   outgoing->latency = now - request->arrived;
   outgoing->is_late = now > request->deadline;
   if (!request->timings.empty()) request->timings.back().total_ns = nanoseconds(outgoing->latency);
+  // Only the last node of a route reports its load. A light one is not worth its bytes.
+  if (const double load = request->timings.size() == 1 ? request->from_->core().slot.recent_load() : 0; load >= 0.5)
+    request->timings.back().load_percent = static_cast<std::uint8_t>(std::lround(100 * load));
   outgoing->result.stages = std::move(request->timings);
+  if (!request->from_->knows_load())
+    for (wire::StageTiming& timing : outgoing->result.stages) timing.load_percent = 0;
   if (!request->from_->knows_codecs())
     for (wire::StageTiming& timing : outgoing->result.stages) timing.decode_ns = timing.encode_ns = 0;
   if (!request->from_->knows_hedges())

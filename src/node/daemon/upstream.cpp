@@ -33,6 +33,7 @@ Upstream::Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& chan
       flow_((capabilities & wire::kCapFlow) != 0),
       knows_codecs_((capabilities & wire::kCapCodecs) != 0),
       knows_hedges_((capabilities & wire::kCapHedges) != 0),
+      knows_load_((capabilities & wire::kCapLoad) != 0),
       knows_denials_((capabilities & wire::kCapDenials) != 0),
       turns_max_(core.options.connection_turns()),
       credit_requests_(static_cast<std::uint32_t>(

@@ -32,6 +32,7 @@ class Upstream {
   // Whether the peer can read what codecs took, in a RESULT.
   bool knows_codecs() const { return knows_codecs_; }
   bool knows_hedges() const { return knows_hedges_; }
+  bool knows_load() const { return knows_load_; }
   bool knows_denials() const { return knows_denials_; }
 
   // The first CREDIT. Once.
@@ -105,6 +106,7 @@ class Upstream {
   const bool flow_;  // the peer keeps to credits and understands CREDIT
   const bool knows_codecs_;
   const bool knows_hedges_;
+  const bool knows_load_;
   const bool knows_denials_;
   const std::size_t turns_max_;
   const std::uint32_t credit_requests_;
