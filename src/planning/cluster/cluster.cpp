@@ -194,6 +194,7 @@ Link read_link_values(YamlMap& map, bool is_version_1, ErrorList& errors) {
       link.port = place->port;
     }
   take(link.metered, map.optional("metered").boolean_or(true), errors);
+  link.is_marked_metered = link.metered && map.optional("metered").present();
   take(link.availability, read_availability(map.optional("availability")), errors);
   take(link.price, read_price(map.optional("price")), errors);
   errors.add(read_monthly_budget(map.optional("monthly"), map.optional("billing_day"), link));

@@ -73,11 +73,12 @@ struct Link {
   // `address` of the file: how `from` reaches `to` over this link. Empty: at the node's own address.
   std::string host;
   std::uint16_t port = 0;
-  bool metered = true;      // its bytes count as upload
-  double availability = 1;  // this and `price` are for research/placement
-  double price = 0;         // of a gigabyte
-  Bytes monthly_bytes = 0;  // its data budget (monthly_budget.h); 0: none
-  int billing_day = 1;      // on which the budget's month begins
+  bool metered = true;             // its bytes count as upload
+  double availability = 1;         // this and `price` are for research/placement
+  double price = 0;                // of a gigabyte
+  Bytes monthly_bytes = 0;         // its data budget (monthly_budget.h); 0: none
+  int billing_day = 1;             // on which the budget's month begins
+  bool is_marked_metered = false;  // The file says `metered: true`.
   bool operator==(const Link&) const = default;
 };
 

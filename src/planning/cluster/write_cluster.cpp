@@ -62,6 +62,7 @@ std::string write_cluster(const Cluster& cluster) {
                         name(link.to), link.bytes_per_s, link.back_bytes_per_s, link.rtt.count());
     if (!link.host.empty()) yaml += fmt::format(", address: {}", address(link.host, link.port));
     if (!link.metered) yaml += ", metered: false";
+    if (link.is_marked_metered) yaml += ", metered: true";
     if (link.availability < 1) yaml += fmt::format(", availability: {}", link.availability);
     if (link.price > 0) yaml += fmt::format(", price: {}", link.price);
     if (link.monthly_bytes > 0) yaml += fmt::format(", monthly: {}B, billing_day: {}", link.monthly_bytes, link.billing_day);
