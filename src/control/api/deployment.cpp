@@ -200,7 +200,8 @@ struct Deployment::State {
             .transfers = std::move(transfers),
             .variant = std::move(response.origin.variant),
             .is_shared = response.origin.is_shared,
-            .result = std::move(result)};
+            .result = std::move(result),
+            .route = std::move(response.route)};
   }
 };
 

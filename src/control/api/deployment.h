@@ -100,6 +100,7 @@ class Deployment {
     bool is_shared = false;                // a shared cache has repeated another caller's result
     // Boxes, classes, text or named values, with their labels. Nothing: model.yaml makes none of them.
     std::optional<ModelResult> result = {};
+    std::string route = {};  // that it took, if the deployment adapts: "split gateway 0-3 | server 4-30"
   };
   struct Switch {
     Millis at{0};  // since open()

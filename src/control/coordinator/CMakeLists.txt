@@ -8,7 +8,7 @@ tideline_library(coordinator
           observed/slow_nodes.cpp observed/starvation.cpp
           planning/fleet_planner.cpp planning/online_admission.cpp planning/plan_log.cpp planning/plan_review.cpp
           planning/task_places.cpp planning/unavailable_nodes.cpp
-          planning/important_tasks.cpp planning/plan_gain.cpp
+          planning/important_tasks.cpp planning/plan_gain.cpp planning/task_cuts.cpp
           tasks/task_deployer.cpp tasks/task_io.cpp tasks/task_lifecycle.cpp tasks/task_refusals.cpp tasks/task_uploads.cpp
           status/make_view.cpp status/state_keeper.cpp status/status_board.cpp
           camera_gates.cpp control.cpp fallback_plan.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp

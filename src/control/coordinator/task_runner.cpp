@@ -36,7 +36,8 @@ bool TaskRunner::SourcePlan::operator==(const SourcePlan& other) const {
     return std::tie(way.plan, way.shares, way.source, way.terms.share, way.terms.workers, way.terms.cores, way.terms.rate_max_hz,
                     way.rate_share, way.contract);
   };
-  return decided(*this) == decided(other);
+  return decided(*this) == decided(other) && std::ranges::equal(terms.cuts.others, other.terms.cuts.others, {},
+                                                                &dispatch::CutTerms::blocks, &dispatch::CutTerms::blocks);
 }
 
 TaskRunner::TaskRunner(Setup setup, const Cluster& cluster) : setup_(std::move(setup)) {

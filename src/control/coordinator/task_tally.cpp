@@ -138,7 +138,8 @@ TaskTotals TaskTally::totals() const {
           .dropped = counters_.dropped - at_start_.dropped,
           .failed = counters_.failed - at_start_.failed,
           .latency = histogram_.counts(),
-          .runs = runs_};
+          .runs = runs_,
+          .routes = routes_.counts()};
 }
 
 std::uint64_t TaskTally::wrong() const {

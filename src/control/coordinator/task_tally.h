@@ -19,6 +19,7 @@
 #include "core/base/units.h"
 #include "core/platform/clock.h"
 #include "net/metrics/histogram.h"
+#include "net/metrics/route_results.h"
 #include "planning/cluster/cluster.h"
 
 namespace tideline::fleet {
@@ -65,6 +66,7 @@ struct TaskTotals {
   std::uint64_t failed = 0;
   metrics::HistogramCounts latency = {};  // of all answered requests
   RunsByNode runs = {};
+  metrics::RouteCounts routes = {};
 };
 
 class TaskTally {
@@ -81,6 +83,7 @@ class TaskTally {
   // `is_right`: false if the result differs from the reference.
   void answered(Millis latency, Millis deadline, bool is_right = true);
   void ran(const std::string& node, const RunTotals& run);
+  void took(const std::string& route) { routes_.add(route); }
   void failed(const Error& error);
   // An attempt has failed, and is repeated.
   void retried(const Error& error);
@@ -117,6 +120,7 @@ class TaskTally {
   RequestCounts& part_of(SteadyTime now);  // with mutex_
 
   const MonotonicClock& clock_;
+  metrics::RouteResults routes_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   TaskCounters counters_;

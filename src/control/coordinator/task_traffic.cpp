@@ -131,6 +131,8 @@ void TaskTraffic::measure(const std::vector<StageReport>& stages, const std::str
     // A standby's result matches no route.
     if (const auto& routes = expected->second.by_route; variant != nullptr && routes.size() > 1)
       planned = routes.contains({*variant, ends_here}) ? routes.at({*variant, ends_here}) : Millis(0);
+    planned *= stage.work;
+    if (stage.work == 0) continue;
     // A result that a node has stored lacks its waits.
     if (stage.queue + stage.overhead > Millis(0))
       add_loss(SiteResource::engine(expected->second.node),

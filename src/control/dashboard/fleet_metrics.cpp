@@ -68,6 +68,7 @@ void add_task_metrics(const fleet::TaskView& task, const fleet::StoredFleet& sto
   out.add(metrics::kRequests, {{"task", name}, {"outcome", metrics::kOutcomeFailed}}, totals.failed);
   out.add(metrics::kDeadlinesMissed, {{"task", name}}, totals.late);
   out.add(metrics::kRequestDuration, {{"task", name}}, totals.latency);
+  metrics::add_route_results(out, {{"task", name}}, totals.routes);
   // Losses are saved at once, so this one can continue across restarts.
   out.add(CounterName{"tideline_results_lost_total", "Results that a node computed and that were never published."},
           {{"task", name}}, value_or_zero(stored.lost, name));

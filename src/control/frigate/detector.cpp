@@ -136,7 +136,7 @@ Result<Detector::Found> Detector::detect(const Frame& frame, const CancelToken& 
   }
   const std::vector<Detection>* const boxes = answer->result ? boxes_of(*answer->result) : nullptr;
   if (boxes == nullptr) return Error{ErrorCode::kUnsupported, "[frigate] the model's last output step returns no boxes"};
-  return Found{*boxes, is_fallback};
+  return Found{*boxes, is_fallback, answer->route};
 }
 
 }  // namespace tideline::frigate

@@ -43,6 +43,7 @@ class Detector {
   struct Found {
     std::vector<Detection> boxes;  // in pixels of the frame
     bool is_fallback = false;      // there is a cluster, and it was not used
+    std::string route = {};        // as in Deployment::Answer
   };
   // REQUIRES: serves() the frame's size.
   Result<Found> detect(const Frame& frame, const CancelToken& cancel) const;

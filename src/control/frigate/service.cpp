@@ -94,6 +94,7 @@ std::optional<std::string> Service::detect(const ReplyServer::Message& message, 
   latency_.observe(latency);
   if (latency > options_.detector.timeout) ++late_;
   if (found->is_fallback) ++fallbacks_;
+  route_results_.add(found->route);
   return detections_reply(found->boxes, request.frame.size);
 }
 
@@ -125,6 +126,7 @@ void Service::add_metrics(metrics::Exposition& out) const {
   out.add(metrics::kRequests, {{"outcome", metrics::kOutcomeFailed}}, failed_.load());
   out.add(metrics::kRequestDuration, {}, latency);
   out.add(metrics::kDeadlinesMissed, {}, late_.load() + failed_.load());
+  metrics::add_route_results(out, {}, route_results_.counts());
   out.add(metrics::CounterName{"tideline_detector_fallbacks_total", "Requests that ran locally although there is a cluster."}, {},
           fallbacks_.load());
   out.add(metrics::GaugeName{"tideline_detector_offloaded_models", "Loaded models that currently run on the cluster."}, {},

@@ -16,6 +16,7 @@
 #include "control/frigate/refusal_log.h"
 #include "control/frigate/reply_server.h"
 #include "net/metrics/exposition.h"
+#include "net/metrics/route_results.h"
 
 namespace tideline::frigate {
 
@@ -60,6 +61,7 @@ class Service {
   std::atomic<std::uint64_t> failed_{0};
   std::atomic<std::uint64_t> late_{0};
   std::atomic<std::uint64_t> fallbacks_{0};
+  metrics::RouteResults route_results_;
 };
 
 }  // namespace tideline::frigate

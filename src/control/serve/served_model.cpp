@@ -42,6 +42,11 @@ int status_of(ErrorCode code) {
   }
 }
 
+bool is_past_deadline(const TaskSpec& task, SteadyTime arrived) {
+  const std::optional<double> limit_ms = task.choice.question.limits.of(Objective::kLatency);
+  return limit_ms && std::chrono::steady_clock::now() - arrived > Millis(*limit_ms);
+}
+
 bool has_media_type(const http::Request& request, std::string_view prefix) {
   return http::is_same_word(request.header("content-type").substr(0, prefix.size()), prefix);
 }
@@ -235,6 +240,7 @@ http::Response ServedModel::infer(const http::Request& request) {
   if (response.status == 200) {
     ++succeeded_;
     latencies_.observe(std::chrono::steady_clock::now() - arrived);
+    if (is_past_deadline(options_.task, arrived)) ++deadlines_missed_;
   }
   return response;
 }
@@ -257,7 +263,10 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
     ++deadlines_missed_;
     return refuse(dropped_, 503, "the model is overloaded: the request would not finish before its timeout");
   };
-  const auto abandon = [&] { return refuse(dropped_, 503, "the client has closed its connection"); };
+  const auto abandon = [&] {
+    if (is_past_deadline(options_.task, arrived)) ++deadlines_missed_;
+    return refuse(dropped_, 503, "the client has closed its connection");
+  };
   if (request.abandoned.cancelled()) return abandon();
   if (is_too_late(options_.task.timeout - (started - arrived))) return shed();
   std::string_view body = request.body;
@@ -367,6 +376,7 @@ Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferReque
   if (!answer && answer.error().code == ErrorCode::kDisconnected && std::chrono::steady_clock::now() - arrived >= timeout)
     ++deadlines_missed_;
   if (!answer) return answer.error();
+  route_results_.add(answer->route);
   if (!answer->transfers.empty()) {
     const MutexLock lock(mutex_);
     for (const Deployment::Transfer& sent : answer->transfers) link_bytes_[sent.from + " -> " + sent.to] += sent.bytes;
@@ -401,6 +411,7 @@ void ServedModel::add_metrics(metrics::Exposition& exposition) {
   const std::shared_ptr<Loaded> loaded = *slot_.get();
   const MutexLock lock(mutex_);
   for (const auto& [link, bytes] : link_bytes_) exposition.add(metrics::kLinkBytes, {{"link", link}}, bytes);
+  metrics::add_route_results(exposition, labels, route_results_.counts());
   for (std::optional<Entrance>* held : {&loaded->tensors, &loaded->images}) {
     if (!*held) continue;
     Entrance& entrance = **held;

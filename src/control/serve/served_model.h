@@ -21,6 +21,7 @@
 #include "net/kserve/responses.h"
 #include "net/kserve/statistics.h"
 #include "net/metrics/exposition.h"
+#include "net/metrics/route_results.h"
 
 namespace tideline::serve {
 
@@ -99,6 +100,7 @@ class ServedModel {
   std::atomic<std::uint64_t> succeeded_ = 0, invalid_ = 0, dropped_ = 0, failed_ = 0, deadlines_missed_ = 0;
   std::atomic<double> run_time_ms_ = 0;  // recent; concurrent updates may overwrite each other
   metrics::Histogram latencies_;
+  metrics::RouteResults route_results_;
   kserve::Statistics statistics_;
   LogLimit failure_log_;
   Mutex mutex_;

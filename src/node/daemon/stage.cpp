@@ -255,7 +255,10 @@ Status Stage::run_on_workers(const std::vector<TensorView>& inputs, std::vector<
 template <class Run>
 Status Stage::run_charged(Claim claim, std::size_t requests, wire::StageTiming& timing, Run run) {
   const SteadyTime asked = Clock::now();
-  const ShareBook::Booking::EngineShare account = booking().engine();
+  ShareBook::Booking::EngineShare account = booking().engine();
+  // Another cut of the planned route keeps its standing. Otherwise a request would lose by relieving a slow server.
+  if (account.rate && claim.terms.urgency.is_guaranteed && !account.is_own)
+    account.is_own = account.rate->covers(last_run_ns_.load(std::memory_order_relaxed));
   // Only a reservation pays for the workers that such a request keeps from others.
   const bool is_reserved = !claim.beyond && account.is_own && claim.terms.urgency.is_guaranteed;
   if (claim.terms.urgency.cores != CoreUse::kAll || is_reserved) claim.cores = claim.terms.urgency.cores;

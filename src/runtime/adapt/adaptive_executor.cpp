@@ -96,6 +96,12 @@ Result<std::shared_ptr<AdaptiveExecutor>> AdaptiveExecutor::open(Transport& tran
   return executor;
 }
 
+void AdaptiveExecutor::add_route(InstallId id, PlanId plan, std::shared_ptr<Executor> executor) {
+  Route route{.id = id, .plan = plan, .executor = std::move(executor), .name = options_.planner->name(plan)};
+  if (options_.add_cuts) options_.add_cuts(route);
+  installed_[id] = std::make_shared<Route>(std::move(route));
+}
+
 Status AdaptiveExecutor::begin(const CancelToken& cancel) {
   ControlState state(options_.cluster, options_.control);
   // The controller installs the better plan as it does any other.
@@ -103,10 +109,7 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
     log(LogLevel::kInfo, fmt::format("{}starting with '{}' while the model is uploaded", log_prefix(options_),
                                      options_.planner->name(*options_.meanwhile)));
     const InstallId id = state.adopt(*options_.meanwhile);
-    installed_[id] = std::make_shared<Route>(Route{.id = id,
-                                                   .plan = *options_.meanwhile,
-                                                   .executor = std::move(*local),
-                                                   .name = options_.planner->name(*options_.meanwhile)});
+    add_route(id, *options_.meanwhile, std::move(*local));
     offer({id}, {});
     transport_.shared<Uploads>().run_in_background();
     return pool_.post([this, state] { control(state); }) ? Status() : no_thread();
@@ -116,9 +119,7 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
   if (!first && !is_unreachable(first.error()) && !has_others && !is_server_refusal(first.error(), options_))
     return std::move(first).error();
   if (first) {
-    const InstallId id = state.adopt(options_.first);
-    installed_[id] = std::make_shared<Route>(
-        Route{.id = id, .plan = options_.first, .executor = std::move(*first), .name = options_.planner->name(options_.first)});
+    add_route(state.adopt(options_.first), options_.first, std::move(*first));
   } else {
     state.retries[options_.first] = {.failures = 1, .failed_at = Millis(AdaptClock::now() - began_)};
     state.lost = {{.plan = options_.first}, first.error().message};
@@ -163,8 +164,10 @@ void AdaptiveExecutor::control(ControlState state) {
 
 void AdaptiveExecutor::offer(const std::vector<InstallId>& routes, const std::map<InstallId, RouteFacts>& facts) {
   std::vector<Route> offered;
-  for (dispatch::RouteOffer& route : offers_.follow(routes, facts))
+  for (dispatch::RouteOffer& route : offers_.follow(routes, facts)) {
+    route.terms.cuts = installed_.at(route.id)->terms.cuts;
     offered.emplace_back(*installed_.at(route.id)).terms = std::move(route.terms);
+  }
   dispatcher_.offer(offers_.contract(), std::move(offered));
 }
 
@@ -195,9 +198,7 @@ void AdaptiveExecutor::perform(const Action& action, const Conditions& condition
   };
   std::shared_ptr<Route> installed;
   if (action.kind != Action::Kind::kProbe) {
-    if (action.kind == Action::Kind::kInstall)
-      installed_[action.installation] = std::make_shared<Route>(
-          Route{.id = action.installation, .plan = action.plan, .name = options_.planner->name(action.plan)});
+    if (action.kind == Action::Kind::kInstall) add_route(action.installation, action.plan, nullptr);
     installed = installed_.at(action.installation);
     if (action.kind == Action::Kind::kDrain || action.kind == Action::Kind::kAbort) installed_.erase(action.installation);
   }

@@ -47,6 +47,8 @@ struct AdaptiveOptions {
   std::optional<StandbyUse> standbys = {};
   // Serves requests while `first` is uploaded, if that is expected to take long.
   std::optional<PlanId> meanwhile = {};
+  // Sets `terms.cuts` and `install_cut` of a new route. May be empty.
+  std::function<void(dispatch::Route&)> add_cuts = {};
 };
 
 class AdaptiveExecutor final : public Executor {
@@ -75,6 +77,7 @@ class AdaptiveExecutor final : public Executor {
 
   AdaptiveExecutor(Transport& transport, AdaptiveOptions options);
   Status begin(const CancelToken& cancel);
+  void add_route(InstallId id, PlanId plan, std::shared_ptr<Executor> executor);
   void control(ControlState state);
   void offer(const std::vector<InstallId>& routes, const std::map<InstallId, RouteFacts>& facts);
   void observe(const Route& route, const InferRequest& request, const InferResponse& response, std::uint32_t others);

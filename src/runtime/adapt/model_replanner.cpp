@@ -105,8 +105,9 @@ std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted
     if (!result.is_other_size && planned != predicted.stages.end() && is_measurable(planned->compute, stage.compute) &&
         (is_complete || !is_last)) {
       const Millis foreign = others == 0 ? stage.queue : std::max(Millis(0), stage.queue - others * stage.compute);
+      // The wait is the same for every cut, so it is set against the time of the planned one.
       samples.push_back({Sample::Kind::kSlowdown, static_cast<std::uint32_t>(node_index(cluster, planned->node)),
-                         (stage.compute + foreign) / planned->compute});
+                         (stage.compute + stage.work * foreign) / planned->compute});
     }
     const auto hop = std::ranges::find(predicted.hops, stage.stage, &HopEstimate::at);
     if (hop == predicted.hops.end() || is_last) continue;
@@ -115,11 +116,14 @@ std::vector<Sample> samples_of(const Cluster& cluster, const Estimate& predicted
     // The size of an image or of compressed data varies.
     const double size = is_clear ? static_cast<double>(stage.bytes) / static_cast<double>(hop->bytes) : 0;
     if (is_clear) samples.push_back({Sample::Kind::kBandwidth, hop->link, (size * hop->forward + hop->back) / moving});
-    if (others == 0)
-      samples.push_back({Sample::Kind::kRoundTrip, hop->link, std::max(Millis(0), stage.send - moving).count()});
-    else
-      std::ranges::copy(samples_of(cluster.links[hop->link], hop->link, stage, result.stages[i + 1]),
-                        std::back_inserter(samples));
+    const Link& link = cluster.links[hop->link];
+    const std::vector<Sample> by_tcp =
+        others > 0 ? samples_of(link, hop->link, stage, result.stages[i + 1]) : std::vector<Sample>();
+    std::ranges::copy(by_tcp, std::back_inserter(samples));
+    // It may have waited for the transfer of each other request, so its own times only bound the round trip.
+    const Millis most = std::max(Millis(0), stage.send - moving);
+    const Millis least = std::max(std::min(most, link.rtt), most - others * std::max(moving, hop->forward + hop->back));
+    if (by_tcp.empty() && most <= 2 * least) samples.push_back({Sample::Kind::kRoundTrip, hop->link, least.count()});
   }
   return samples;
 }

@@ -42,6 +42,8 @@ class ModelReplanner final : public Replanner {
   // unknown. `codecs`: as put_codecs() takes them, for each plan that it proposes; they require an add() first.
   ModelReplanner(const PlanRequest& request, double rate_per_s, std::vector<std::string> codecs = {});
 
+  // With its own copies of the cluster and the profiles.
+  const PlanRequest& request() const { return request_; }
   // Errors of estimate().
   Result<PlanId> add(const Plan& plan);
   // The reference stays valid.

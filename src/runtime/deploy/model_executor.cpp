@@ -21,6 +21,8 @@
 #include "planning/cost/workers.h"
 #include "planning/task/options.h"
 #include "planning/task/rules.h"
+#include "runtime/adapt/route_cuts.h"
+#include "runtime/deploy/cut_room.h"
 #include "runtime/deploy/loss_check.h"
 #include "runtime/deploy/server_reference.h"
 #include "runtime/executors/cut_executor.h"
@@ -350,6 +352,22 @@ Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Pla
   return deploy_active();
 }
 
+bool ModelExecutor::allows_other_cuts() const {
+  return !options_.loss_check && source_gate_positions(loaded_).size() == loaded_.gates.size();
+}
+
+Status ModelExecutor::install_cut(const Plan& plan, const Cluster& nodes, dispatch::Route& route, const CancelToken& cancel) {
+  const auto client = std::make_shared<ClusterClient>(transport_, nodes, options_.connect_timeout, "", options_.account);
+  TIDELINE_CHECK_OK(check_room_for_cut(*client, nodes, loaded_.chain, plan, cancel));
+  Control silent;
+  silent.cancel = cancel;
+  ActiveGates none;
+  TIDELINE_CHECK_OK(deploy_cuts(*client, {plan}, silent, none));
+  route.executor = executor_of(client, plan);
+  route.name = route_text(cluster_, plan);
+  return {};
+}
+
 Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Control& control) {
   const PlanAnswer& chosen = *route.chosen;
   const auto plans = std::make_shared<adapt::ModelReplanner>(chosen.request(control.cancel), route.rate_per_s, route.codecs);
@@ -371,6 +389,18 @@ Result<DeployReport> ModelExecutor::open(const AdaptiveRoute& route, const Contr
     plans->learn(id, response);
     return adapt::samples_of(cluster_, plans->known(id).estimate, response, others);
   };
+  const auto install = [this, plans](const dispatch::CutTerms& cut, dispatch::Route& copy, const CancelToken& cancel) -> Status {
+    TIDELINE_TRY(copy.plan, plans->add(with_last_cut(plans->known(copy.plan).plan, cut.blocks, cut.codec)));
+    const adapt::KnownPlan& moved = plans->known(copy.plan);
+    return install_cut(moved.plan, adapt::route_of(cluster_, moved.estimate), copy, cancel);
+  };
+  if (allows_other_cuts())
+    options.add_cuts = [this, plans, install, rate = route.rate_per_s,
+                        has_codec = !route.codecs.empty()](dispatch::Route& added) {
+      added.terms.cuts = adapt::route_cuts(loaded_.chain, plans->known(added.plan).plan, plans->request(), rate, has_codec);
+      added.terms.cuts.installs_ahead = options_.is_unattended;
+      added.install_cut = install;
+    };
   reporters_ = {.plans = plans};
   const auto plan_of = [this, plans](adapt::PlanId id) {
     return std::pair(plans->known(id).plan, adapt::route_of(cluster_, plans->known(id).estimate));
@@ -427,7 +457,8 @@ Result<DeployReport> ModelExecutor::open_controlled(adapt::AdaptiveOptions optio
     if (followed->exchange(response.plan) == response.plan) return;
     const Plan plan = plan_of(response.plan).first;
     (void)tally_->follow(plan, cluster_, active);
-    follow_input_form(plan);
+    // The next frame may take the planned cut again.
+    if (std::ranges::all_of(response.stages, [](const StageReport& stage) { return stage.work == 1; })) follow_input_form(plan);
   };
   use(std::make_shared<Amended>(reporters_.adaptive, follow), active);
   follow_input_form(first_plan);

@@ -66,6 +66,11 @@ class ModelExecutor final : public Executor {
 
   // Later requests take this route. Those in flight end on the previous one. Only a PlanRoute may follow another.
   Result<DeployReport> deploy(const ModelRoute& route, const Control& control);
+  // Whether its requests may take other cuts. The places of exits and caches, and a budget's options, depend on the cut.
+  bool allows_other_cuts() const;
+  // As dispatch::Route::install_cut, for a plan that with_last_cut() has made. `nodes` has the links to use. Any thread.
+  Status install_cut(const Plan& plan, const Cluster& nodes, dispatch::Route& route, const CancelToken& cancel);
+  const Cluster& cluster() const { return cluster_; }
   // Of a PlanRoute with cuts, to change its shares. For other routes it has no plan.
   ClusterClient& client() const { return *client_; }
   const RouteReporters& reporters() const { return reporters_; }

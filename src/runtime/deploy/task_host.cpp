@@ -8,6 +8,7 @@
 
 #include "core/base/log.h"
 #include "core/base/refusals.h"
+#include "planning/choose/other_cuts.h"
 #include "planning/choose/placement_text.h"
 #include "runtime/cascade/cascade_executor.h"
 #include "runtime/deploy/kept_request.h"
@@ -186,6 +187,11 @@ Result<DeployReport> TaskHost::deploy(Installed& installed, const ModelRoute& ro
   installed.offered.executor = std::make_shared<Ungated>(installed.model);
   if (const Plan* const plan = plan_in(route); plan != nullptr && dispatcher_)
     installed.offered.name = route_text(cluster, *plan);
+  if (const Plan* const plan = plan_in(route); plan != nullptr && installed.model->allows_other_cuts())
+    installed.offered.install_cut = [model = installed.model, planned = *plan](const dispatch::CutTerms& cut,
+                                                                               dispatch::Route& copy, const CancelToken& cancel) {
+      return model->install_cut(with_last_cut(planned, cut.blocks, cut.codec), model->cluster(), copy, cancel);
+    };
   return report;
 }
 

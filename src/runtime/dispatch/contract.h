@@ -51,6 +51,30 @@ struct Contract {
   bool operator==(const Contract&) const = default;
 };
 
+// One cut between the last two nodes of a route. Times are predictions for idle nodes and links.
+struct CutTerms {
+  std::uint32_t blocks = 0;  // before the cut
+  std::string codec = "raw";
+  Bytes bytes = 0;    // that cross it
+  Millis latency{0};  // of the whole route
+  Millis gateway_time{0};
+  Millis link_time{0};
+  Millis server_time{0};
+  bool operator==(const CutTerms&) const = default;
+};
+
+// The cuts among which a route's requests may choose (cut_ladder.h).
+struct RouteCuts {
+  std::string gateway = {};
+  std::string server = {};
+  int workers = 1;  // of the gateway
+  CutTerms planned = {};
+  std::vector<CutTerms> others = {};  // by rising blocks; only the first may have fewer than the planned one
+  // Two are installed before they are needed, since loading them takes longest when the nodes are full.
+  bool installs_ahead = false;
+  bool operator==(const RouteCuts&) const = default;
+};
+
 // A route waits for at most two lanes, which it shares with all routes that name them. Times are predictions, which results
 // correct.
 struct RouteTerms {
@@ -70,6 +94,7 @@ struct RouteTerms {
   bool is_last_resort = false;
   std::string option = {};  // the name of its lossy option; empty: it is exact
   CoreUse cores = CoreUse::kIdle;
+  RouteCuts cuts = {};
   bool operator==(const RouteTerms&) const = default;
 };
 

@@ -14,6 +14,19 @@ namespace {
 // A shorter time on a standby, as after a lost packet, is not reported.
 constexpr Millis kStandbyNotable{2000};
 
+void label(const Route& route, std::uint32_t other_cut, InferResponse& response) {
+  response.plan = route.plan;
+  response.route = route.name;
+  if (other_cut == 0) return;
+  const RouteCuts& cuts = route.terms.cuts;
+  const CutTerms& cut = *std::ranges::find(cuts.others, other_cut, &CutTerms::blocks);
+  const auto ratio = [](Millis time, Millis planned) { return planned > Millis(0) ? time / planned : 0; };
+  for (StageReport& stage : response.stages) {
+    if (stage.node == cuts.gateway) stage.work = ratio(cut.gateway_time, cuts.planned.gateway_time);
+    if (stage.node == cuts.server) stage.work = ratio(cut.server_time, cuts.planned.server_time);
+  }
+}
+
 }  // namespace
 
 DispatchExecutor::DispatchExecutor(DispatchHub& hub, DispatchOptions options) : hub_(hub), options_(std::move(options)) {
@@ -26,8 +39,10 @@ DispatchExecutor::~DispatchExecutor() {
   guarded("ending a task", [&] {
     assert_held(hub_.mutex_);
     for (const Attempt* attempt : running_) hub_.cancel(*attempt);
+    is_closing_ = true;
+    follow_cuts();
   });
-  while (!running_.empty()) hub_.has_ended_attempt_.wait(lock);
+  while (!running_.empty() || background_jobs_ > 0) hub_.has_ended_attempt_.wait(lock);
   guarded("ending a task", [&] {
     assert_held(hub_.mutex_);
     hub_.dispatcher_.remove_task(task_);
@@ -36,7 +51,7 @@ DispatchExecutor::~DispatchExecutor() {
 
 bool DispatchExecutor::report(const Attempt& attempt, Result<InferResponse>& outcome) {
   const Route& route = *attempt.route;
-  if (outcome) outcome->plan = route.plan;
+  if (outcome) label(route, attempt.cut, *outcome);
   if (outcome && !options_.on_result) return false;
   MutexLock lock(hub_.mutex_);
   if (outcome) {
@@ -45,7 +60,7 @@ bool DispatchExecutor::report(const Attempt& attempt, Result<InferResponse>& out
     options_.on_result(route, attempt.request, *outcome, others);
     return false;
   }
-  if (is_dropped_frame(outcome.error())) return false;
+  if (is_dropped_frame(outcome.error()) || attempt.has_failed_cut(outcome)) return false;
   if (!options_.retries || (attempt.request.cancel.cancelled() && !route.abort.cancelled())) return false;
   const ErrorCode code = outcome.error().code;
   // A timeout counts if the route that was too slow has been replaced.
@@ -70,6 +85,7 @@ void DispatchExecutor::publish_routes() {
   }
   hub_.dispatcher_.offer(task_, contract_, offers);
   usable_.swap(usable);
+  follow_cuts();
   const auto may_starve = [&](RouteId standby) {
     assert_held(hub_.mutex_);
     if (offers.front().terms.engine.empty() && standby == offers.front().id) return true;
@@ -91,6 +107,7 @@ void DispatchExecutor::offer(const Contract& contract, std::vector<Route> routes
   std::vector<std::shared_ptr<const Route>> next;
   std::uint64_t window = 0;
   for (Route& route : routes) {
+    if (!route.install_cut) route.terms.cuts = {};
     if (route.terms.share > 0 || next.empty()) window += route.executor->max_in_flight();
     next.push_back(std::make_shared<const Route>(std::move(route)));
   }

@@ -39,6 +39,8 @@ struct Route {
   CancelToken abort = {};
   std::string name = {};  // for the log
   RouteTerms terms = {};
+  // Installs one of `terms.cuts`, and gives a copy of this route its executor, name and plan. Empty: it keeps its cut.
+  std::function<Status(const CutTerms&, Route& copy, const CancelToken&)> install_cut = {};
 };
 
 // The callbacks may be empty. They are called on several threads, until the executor is destroyed.
@@ -47,7 +49,7 @@ struct DispatchOptions {
   bool retries = true;
   // Each attempt has the request's whole timeout, and so has each wait for a route.
   bool renews_timeout = false;
-  // With `renews_timeout`: nobody waits for a response, so a request that a full engine has shed is sent again.
+  // With `renews_timeout`: nobody waits for a response, so a request that a full engine has shed is retried.
   bool outlasts_overload = false;
   // The first request that succeeds also runs on the standbys, as spare work, so that their engines are warm when needed.
   bool warms_standbys = false;
@@ -139,12 +141,24 @@ class DispatchExecutor final : public Executor {
   using Request = DispatchHub::Request;
   using Attempt = DispatchHub::Attempt;
 
+  using CutKey = std::pair<RouteId, std::uint32_t>;  // with CutTerms::blocks
+  struct InstalledCut {
+    const CancelToken cancel;            // ends its installation
+    std::shared_ptr<const Route> route;  // null until then
+  };
+
   static constexpr std::uint32_t kNoLimit = std::numeric_limits<std::uint32_t>::max();
 
   // Calls the callbacks. Returns whether the attempt has failed, and its route is at fault.
   bool report(const Attempt& attempt, Result<InferResponse>& outcome) TIDELINE_EXCLUDES(hub_.mutex_);
   void publish_routes() TIDELINE_REQUIRES(hub_.mutex_);
   void fail(RouteId route) TIDELINE_REQUIRES(hub_.mutex_);
+  // In dispatch_cuts.cpp. Starts to install the cuts that the dispatcher wants, and removes the others.
+  void follow_cuts() TIDELINE_REQUIRES(hub_.mutex_);
+  void install_cut(const CutKey& key, const Route& planned, InstalledCut& cut) TIDELINE_EXCLUDES(hub_.mutex_);
+  void set_cut_ready(const CutKey& key, bool is_ready) TIDELINE_REQUIRES(hub_.mutex_);
+  // The destructor waits for it.
+  void in_background(std::function<void()> job) TIDELINE_REQUIRES(hub_.mutex_);
   // These two require the hub's mutex too.
   // The line for the log, if the kind of route that returns the results has changed.
   std::string note_result(const Route& winner, bool is_standby);
@@ -160,6 +174,10 @@ class DispatchExecutor final : public Executor {
   std::vector<std::shared_ptr<const Route>> usable_;  // the others
   std::set<std::string> disabled_;                    // options whose routes are not usable either
   std::set<RouteId> warm_;
+  std::map<CutKey, std::shared_ptr<InstalledCut>> cuts_;
+  std::set<std::pair<std::uint32_t, bool>> announced_cuts_;  // their blocks, and whether they were installed
+  std::size_t background_jobs_ = 0;
+  bool is_closing_ = false;
   std::uint32_t max_in_flight_ = kNoLimit;
   std::set<Attempt*> running_;  // also those without a request
   Traffic traffic_;

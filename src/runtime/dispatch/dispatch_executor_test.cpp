@@ -71,6 +71,53 @@ TEST(DispatchExecutor, RetriesOnlyWhatTheRouteHasCaused) {
   }
 }
 
+// Its server is always full, and it has one deeper cut, which fits any rate.
+Route full_route(decltype(Route::install_cut) install) {
+  const auto waits = [](const InferRequest&) {
+    InferResponse response;
+    response.stages = {{.node = "server", .queue = Millis(50), .compute = Millis(10), .load = 1}};
+    return response;
+  };
+  const RouteCuts cuts{
+      .server = "server", .planned = {.server_time = Millis(10)}, .others = {{.blocks = 5, .server_time = Millis(8)}}};
+  Route full = route(1, waits, {.cuts = cuts});
+  full.install_cut = std::move(install);
+  return full;
+}
+
+TEST(DispatchExecutor, ACutThatFailsCostsNoRequestAndNoRoute) {
+  for (const ErrorCode code : {ErrorCode::kDisconnected, ErrorCode::kOverloaded, ErrorCode::kInvalidArgument}) {
+    std::atomic<int> failures = 0;
+    DispatchExecutor dispatching(hub(), {});
+    dispatching.offer(kOnce, {full_route([&](const CutTerms&, Route& copy, const CancelToken&) {
+                        copy.executor = std::make_shared<Scripted>([&](const InferRequest& request) {
+                          ++failures;
+                          return fails(code)(request);
+                        });
+                        return Status();
+                      })});
+    while (failures == 0) ASSERT_TRUE(dispatching.run({}));
+    EXPECT_FALSE(dispatching.has_failed(1));
+  }
+}
+
+TEST(DispatchExecutor, NoRequestWaitsForACutWhoseInstallationEndsWithItsRoute) {
+  std::atomic<bool> has_begun = false;
+  std::promise<void> cancelled;
+  const std::shared_future<void> ended = cancelled.get_future();
+  DispatchExecutor dispatching(hub(), {});
+  dispatching.offer(kOnce, {full_route([&, ended](const CutTerms&, Route&, const CancelToken& cancel) -> Status {
+                      const auto watch = cancel.watch([&] { cancelled.set_value(); });
+                      has_begun = true;
+                      ended.wait();
+                      return Error{ErrorCode::kCancelled, "interrupted"};
+                    })});
+  while (!has_begun) ASSERT_TRUE(dispatching.run({}));
+  EXPECT_TRUE(dispatching.run({}));
+  dispatching.offer(kOnce, {route(2, works)});
+  EXPECT_EQ(ended.wait_for(std::chrono::minutes(1)), std::future_status::ready);
+}
+
 TEST(DispatchExecutor, LiveFramesBeyondTheGuaranteeAreSpareWorkForTheNodes) {
   std::vector<std::uint16_t> ranks;
   const auto note_rank = [&](const InferRequest& request) {

@@ -7,14 +7,32 @@
 namespace tideline::dispatch {
 namespace {
 
+CutTimes cut_times_of(const RouteCuts& cuts, const InferResponse& response) {
+  CutTimes times;
+  for (const StageReport& stage : response.stages) {
+    if (stage.node == cuts.gateway) {
+      times.gateway_wait += stage.queue;
+      times.gateway += stage.compute;
+    } else if (stage.node == cuts.server) {
+      // The wait behind earlier requests of its connection is in the overhead.
+      times.server_wait = stage.queue + stage.overhead;
+      times.server = stage.compute;
+      times.server_load = stage.load;
+    }
+  }
+  return times;
+}
+
 Ending ending_of(const Route& route, const Result<InferResponse>& outcome) {
   if (!outcome && is_dropped_frame(outcome.error())) return {Ending::Kind::kDropped};
+  if (!outcome && outcome.error().reason == ErrorReason::kShed) return {.kind = Ending::Kind::kTimeout, .was_shed = true};
   if (!outcome) return {outcome.error().code == ErrorCode::kDeadlineExceeded ? Ending::Kind::kTimeout : Ending::Kind::kFailure};
   // An early exit or a cache at the first node says nothing about the route.
   if (outcome->stages.size() <= 1 && (outcome->ending > 0 || !outcome->caches.empty())) return {Ending::Kind::kShortCut};
   Ending ending;
   for (const StageReport& stage : outcome->stages)
     if (stage.node == route.terms.engine) ending.engine_time = ending.engine_time.value_or(Millis(0)) + stage.compute;
+  if (!route.terms.cuts.others.empty()) ending.cut_times = cut_times_of(route.terms.cuts, *outcome);
   return ending;
 }
 
@@ -120,10 +138,16 @@ void DispatchHub::complete(Attempt& attempt) {
   attempt.by_abort.reset();
   attempt.route.reset();
   const MutexLock lock(mutex_);
+  const bool has_failed_cut = attempt.has_failed_cut(outcome);
+  attempt.is_promoted = attempt.is_promoted || has_failed_cut;
   if (attempt.is_promoted && !outcome && !is_route_at_fault) ending.kind = Ending::Kind::kWithdrawn;
   guarded("ending a request", [&] {
     assert_held(mutex_);
     dispatcher_.end(dispatch_now(), attempt.id, ending);
+    assert_held(owner.hub_.mutex_);
+    const bool is_bad_input =
+        !outcome && (outcome.error().code == ErrorCode::kInvalidArgument || outcome.error().code == ErrorCode::kCorrupt);
+    if (has_failed_cut && !is_bad_input) owner.set_cut_ready({route.id, attempt.cut}, false);
   });
   guarded("ending a request", [&] {
     assert_held(mutex_);

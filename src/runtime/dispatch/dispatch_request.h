@@ -45,12 +45,19 @@ struct DispatchHub::Attempt {
   Millis began = dispatch_now();
   std::uint64_t ended_before = 0;  // requests of the owner, when its own began
   bool is_standby = false;
+  std::uint32_t cut = 0;  // as in Action
   // Of a standby attempt, which would starve once ordinary requests for its route queue on the node.
   std::optional<RouteId> queued_on = {};
-  bool is_promoted = false;  // it was cancelled for that reason
+  bool is_promoted = false;  // it was cancelled for that reason, or its cut has failed
   bool is_inline = false;    // its request's thread has started it, and may be waiting for it
   std::optional<CancelToken::Watch> by_abort = {};
   std::optional<Result<std::unique_ptr<Executor::Pending>>> pending = {};
+
+  // The request is then retried on the planned cut, which shows whether the route or the request itself is at fault.
+  bool has_failed_cut(const Result<InferResponse>& outcome) const {
+    return cut > 0 && !outcome && !is_dropped_frame(outcome.error()) && outcome.error().code != ErrorCode::kDeadlineExceeded &&
+           !request.cancel.cancelled();
+  }
 
   // Gives it a token of its own, which the route's abort cancels. Spare work is not charged to a node's reservation, and
   // yields there to guaranteed frames and to higher priorities.
@@ -158,7 +165,8 @@ class DispatchHub::Request final : public Executor::Pending {
     Submission submitted{.arrived = arrived(),
                          .forced_at = began_ + timeout() / 2,
                          .is_ordered = request_.frame.is_video,
-                         .is_replaceable = !request_.frame.is_video && request_.frame.sequence == 0};
+                         .is_replaceable = !request_.frame.is_video && request_.frame.sequence == 0,
+                         .timeout_at = owner_.options_.renews_timeout ? Millis::max() : began_ + timeout()};
     if (!owner_.options_.choose || owner_.usable_.empty()) return submitted;
     std::vector<std::uint32_t> plans;
     for (const auto& route : owner_.usable_) plans.push_back(route->plan);
@@ -192,6 +200,12 @@ class DispatchHub::Request final : public Executor::Pending {
   std::shared_ptr<Attempt> make_attempt(const Action& action) {
     auto attempt = std::make_shared<Attempt>(owner_, action.attempt, frame_);
     attempt->route = *std::ranges::find(owner_.usable_, action.route, &Route::id);
+    assert_held(owner_.hub_.mutex_);
+    if (!attempt->route->terms.cuts.others.empty()) owner_.follow_cuts();
+    if (const auto cut = owner_.cuts_.find({action.route, action.cut}); cut != owner_.cuts_.end() && cut->second->route) {
+      attempt->route = cut->second->route;
+      attempt->cut = action.cut;
+    }
     attempt->ended_before = ended_before_;
     attempt->is_standby = action.is_standby;
     // As spare work, the coding for a link would starve behind the reserved local runs that it replaces.

@@ -63,6 +63,27 @@ void add_demands(const std::vector<RouteState>& routes, double rate_hz) {
       route.engine->add_demand(route.priority, rate_hz * route.engine_time.count() / 1e3);
 }
 
+// A route's own times stay those of its quickest cut, so that the delay of a deeper one is not taken for congestion.
+void observe_route(Millis now, RouteState& route, const std::optional<CutLadder::Choice>& cut, RouteState::Observed result) {
+  if (cut && cut->delay > Millis(0)) {
+    result.took = std::max(std::min(route.least, route.terms.latency), result.took - cut->delay);
+    result.engine_time.reset();
+  }
+  route.observe(now, result);
+}
+
+void claim_lanes(Millis now, AttemptId id, RouteState& route, const std::optional<CutLadder::Choice>& cut, LinkLane::Work on_link,
+                 EngineLane::Work on_engine) {
+  if (cut && !cut->is_planned) {
+    on_link.latency += cut->delay;
+    on_link.time = std::max(on_link.time, cut->cut.link_time);
+    on_engine.latency += cut->delay;
+    on_engine.time = cut->gateway_time;
+  }
+  if (route.link != nullptr) route.link->begin(now, id, on_link);
+  if (route.engine != nullptr) route.engine->begin(now, id, on_engine);
+}
+
 }  // namespace
 
 struct Dispatcher::Candidate {
@@ -341,6 +362,7 @@ void Dispatcher::set_routes(TaskId task, const Contract& contract, const std::ve
     RouteState& route = next.emplace_back(before != known.routes.end() ? *before : RouteState{.id = offered.id});
     route.set_terms(offered.terms, contract.deadline);
     route.priority = contract.priority;
+    route.ladder.set_terms(route.is_standby() ? RouteCuts() : offered.terms.cuts, contract);
     route.engine = offered.terms.engine.empty() ? nullptr : &engines_[offered.terms.engine];
     route.link = offered.terms.link.empty() ? nullptr : &links_[offered.terms.link];
     if (route.engine != nullptr) route.engine->set_workers(offered.terms.workers);
@@ -371,6 +393,18 @@ void Dispatcher::hold(const std::string& link, bool is_held) {
   if (is_held ? !held_links_.insert(link).second : held_links_.erase(link) == 0) return;
   record_call(recorder_, "hold", link, is_held);
   for (const auto& [id, task] : tasks_) set_routes(id, Contract(task.contract), std::vector(task.offered));
+}
+
+std::vector<std::uint32_t> Dispatcher::wanted_cuts(TaskId task, RouteId route) const {
+  const std::vector<RouteState>& routes = tasks_.at(task).routes;
+  const auto found = std::ranges::find(routes, route, &RouteState::id);
+  return found == routes.end() ? std::vector<std::uint32_t>() : found->ladder.wanted();
+}
+
+void Dispatcher::set_cut_ready(Millis now, TaskId task, RouteId route, std::uint32_t blocks, bool is_ready) {
+  record_call(recorder_, "cut", now, task, route, blocks, is_ready);
+  for (RouteState& known : tasks_.at(task).routes)
+    if (known.id == route) known.ladder.set_ready(now, blocks, is_ready);
 }
 
 FrameId Dispatcher::submit(Millis now, TaskId task, const Submission& submission) {
@@ -404,13 +438,18 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   const bool has_frame = frame != task.frames.end();
   const bool has_result = ending.kind == kResult || ending.kind == kShortCut;
   const auto route = std::ranges::find(task.routes, ended.route, &RouteState::id);
+  if (route != task.routes.end() && ended.cut)
+    route->ladder.observe(now, *ended.cut,
+                          {ending.kind == kWithdrawn ? Millis(0) : now - ended.began, ending.cut_times,
+                           ending.kind == kDropped || ending.was_shed});
   if (route != task.routes.end() && is_measured) {
     add_demands(task.routes, -task.contract.guaranteed_hz);
-    route->observe(now, {.took = now - ended.began,
-                         .was_alone = ended.was_alone && !was_preempted,
-                         .has_won = has_frame && has_result,
-                         .is_on_time = has_result && now <= ended.due,
-                         .engine_time = was_preempted ? std::nullopt : ending.engine_time});
+    observe_route(now, *route, ended.cut,
+                  {.took = now - ended.began,
+                   .was_alone = ended.was_alone && !was_preempted,
+                   .has_won = has_frame && has_result,
+                   .is_on_time = has_result && now <= ended.due,
+                   .engine_time = was_preempted ? std::nullopt : ending.engine_time});
     add_demands(task.routes, task.contract.guaranteed_hz);
   }
   if (!has_frame) return;
@@ -603,13 +642,22 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
   Frame& frame = task.frames.at(chosen.frame);
   RouteState& route = *chosen.route;
   const AttemptId id = ++last_id_;
+  std::optional<CutLadder::Choice> cut;
+  // A retry takes the planned cut. The age of a backlog that may not be dropped must not rule out the cuts that would clear it.
+  if (route.ladder.has_cuts() && !frame.has_started && !frame.submission.is_ordered)
+    cut = route.ladder.choose(
+        now, std::min(frame.submission.timeout_at - now, task.may_drop() ? frame.due - now : route.task_deadline));
+  const std::uint32_t other_cut = cut && !cut->is_planned ? cut->cut.blocks : 0;
   if (recorder_)
     explain(now, task, chosen.frame,
-            fmt::format("{} on {} route {} as attempt {}", chosen.is_hedge ? "hedge" : "start",
-                        route.link != nullptr ? "link" : "local", route.id, id));
+            fmt::format("{} on {} route {} as attempt {}{}", chosen.is_hedge ? "hedge" : "start",
+                        route.link != nullptr ? "link" : "local", route.id, id,
+                        other_cut > 0 ? fmt::format(", cut {}", other_cut) : ""));
   frame.overdue_at = Selection(now, chosen.task, task, attempts_).overdue_at(frame, route);
+  if (cut && frame.overdue_at > now) frame.overdue_at += cut->delay;
   const bool is_alone = route.link != nullptr ? route.link->is_idle() : route.engine == nullptr || !route.engine->is_occupied();
-  attempts_[id] = {chosen.task, chosen.frame, route.id, now, frame.due, route.task_deadline, route.engine, route.link, is_alone};
+  attempts_[id] = {chosen.task,         chosen.frame, route.id,   now,      frame.due,
+                   route.task_deadline, route.engine, route.link, is_alone, cut};
   actions_.push_back({.kind = Action::Kind::kStart,
                       .task = chosen.task,
                       .frame = chosen.frame,
@@ -618,10 +666,10 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
                       .is_guaranteed = chosen.is_guaranteed,
                       .is_standby = chosen.is_standby,
                       .is_hedge = chosen.is_hedge,
-                      .quantiser = lowered_quantiser(now, task, frame, route)});
-  if (route.link != nullptr) route.link->begin(now, id, route.link_work(chosen.is_guaranteed));
-  if (route.engine != nullptr)
-    route.engine->begin(now, id, route.engine_work(!chosen.is_guaranteed || route.is_standby(), chosen.is_urgent));
+                      .quantiser = lowered_quantiser(now, task, frame, route),
+                      .cut = other_cut});
+  claim_lanes(now, id, route, cut, route.link_work(chosen.is_guaranteed),
+              route.engine_work(!chosen.is_guaranteed || route.is_standby(), chosen.is_urgent));
   route.limit.take(now);
   if (route.link == nullptr && now + route.typical > frame.due) route.probe_at = now + kEngineProbeRest * route.typical;
   if (!std::exchange(frame.has_started, true)) {

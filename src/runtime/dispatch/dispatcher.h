@@ -39,6 +39,7 @@ struct Submission {
   std::optional<RouteId> preferred = {};
   // The next frame shows the same scene. Windows of readings or sound do not replace each other.
   bool is_replaceable = false;
+  Millis timeout_at = Millis::max();
 };
 
 struct Action {
@@ -56,6 +57,7 @@ struct Action {
   bool is_standby = false;     // the node should run it only on idle workers
   bool is_hedge = false;       // another attempt of the frame is running
   std::uint8_t quantiser = 0;  // of a lowered frame of video; 0: the planned quality
+  std::uint32_t cut = 0;       // the CutTerms::blocks of another cut than the planned one, or 0
 };
 
 struct Ending {
@@ -69,6 +71,8 @@ struct Ending {
   };
   Kind kind = Kind::kResult;
   std::optional<Millis> engine_time = {};  // as the node reports it
+  std::optional<CutTimes> cut_times = {};  // of a result, if its route has other cuts
+  bool was_shed = false;                   // of a timeout: a node's queue has given it up
 };
 
 // Takes a line for each call that changes a dispatcher (record.h), and for each decision with its reason.
@@ -86,6 +90,11 @@ class Dispatcher {
   void offer(TaskId task, const Contract& contract, const std::vector<RouteOffer>& routes);
   // While a link is held, the routes over it count as not offered. Attempts that have started go on.
   void hold(const std::string& link, bool is_held);
+
+  // The other cuts of a route that should be installed, by CutTerms::blocks. They may change when one of its attempts starts.
+  std::vector<std::uint32_t> wanted_cuts(TaskId task, RouteId route) const;
+  // A wanted cut is installed, or has failed.
+  void set_cut_ready(Millis now, TaskId task, RouteId route, std::uint32_t blocks, bool is_ready);
 
   FrameId submit(Millis now, TaskId task, const Submission& submission);
   // Without a result, a frame that has no other attempt waits for a route that it has not tried, unless it is withdrawn.
@@ -134,6 +143,7 @@ class Dispatcher {
     EngineLane* engine = nullptr;
     LinkLane* link = nullptr;
     bool was_alone = false;
+    std::optional<CutLadder::Choice> cut = {};
   };
   // A frame that could start now.
   struct Candidate;

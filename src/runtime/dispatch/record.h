@@ -28,11 +28,17 @@ auto fields(T& of) {
     return std::tie(of.id, of.terms);
   else if constexpr (std::is_same_v<Type, RouteTerms>)
     return std::tie(of.latency, of.engine, of.workers, of.engine_time, of.link, of.link_time, of.share, of.rate_max_hz,
-                    of.is_last_resort, of.option);
+                    of.is_last_resort, of.option, of.cuts);
+  else if constexpr (std::is_same_v<Type, RouteCuts>)
+    return std::tie(of.workers, of.planned, of.others, of.installs_ahead);
+  else if constexpr (std::is_same_v<Type, CutTerms>)
+    return std::tie(of.blocks, of.latency, of.gateway_time, of.link_time, of.server_time);
+  else if constexpr (std::is_same_v<Type, CutTimes>)
+    return std::tie(of.gateway_wait, of.gateway, of.server_wait, of.server, of.server_load);
   else if constexpr (std::is_same_v<Type, Submission>)
-    return std::tie(of.arrived, of.forced_at, of.is_ordered, of.preferred, of.is_replaceable);
+    return std::tie(of.arrived, of.forced_at, of.is_ordered, of.preferred, of.is_replaceable, of.timeout_at);
   else if constexpr (std::is_same_v<Type, Ending>)
-    return std::tie(of.kind, of.engine_time);
+    return std::tie(of.kind, of.engine_time, of.cut_times, of.was_shed);
   else
     return std::tie(of.first, of.second);
 }

@@ -57,6 +57,7 @@ void expect_same_decisions(const std::vector<std::string>& record) {
     if (name == "remove") repeat_call(dispatcher, &Dispatcher::remove_task, line);
     if (name == "offer") repeat_call(dispatcher, &Dispatcher::offer, line);
     if (name == "hold") repeat_call(dispatcher, &Dispatcher::hold, line);
+    if (name == "cut") repeat_call(dispatcher, &Dispatcher::set_cut_ready, line);
     if (name == "submit") repeat_call(dispatcher, &Dispatcher::submit, line);
     if (name == "end") repeat_call(dispatcher, &Dispatcher::end, line);
     if (name == "withdraw") repeat_call(dispatcher, &Dispatcher::withdraw, line);

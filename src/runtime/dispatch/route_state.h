@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "runtime/dispatch/contract.h"
+#include "runtime/dispatch/cut_ladder.h"
 #include "runtime/dispatch/lanes.h"
 
 namespace tideline::dispatch {
@@ -45,6 +46,7 @@ struct RouteState {
   Millis task_deadline = Millis::max();
   TokenBucket limit = {};
   double credit = 0;  // frames by which it is behind its planned share
+  CutLadder ladder = {};
 
   Millis least{0};  // its latency without a queue
   Millis typical{0};

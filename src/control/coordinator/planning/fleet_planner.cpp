@@ -334,7 +334,8 @@ void FleetPlanner::apply(const PlanningInput& input, const FleetPlan& plan, cons
   const PlannedSite planned{.fleet = input.fleet,
                             .plan = plan,
                             .cluster = std::make_shared<const Cluster>(input.fleet.cluster),
-                            .has_standbys = wanted_.setup().execution.fails_over};
+                            .has_standbys = wanted_.setup().execution.fails_over,
+                            .models = searches_freely(wanted_.setup().plan.policy) ? &wanted_.models() : nullptr};
   std::vector<std::pair<double, ManagedTask*>> growth;  // of each admitted task's reservations
   bool has_arrival = false, has_move = false;
   for (std::size_t i = 0; i < input.tasks.size(); ++i) {

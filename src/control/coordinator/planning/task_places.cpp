@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "control/coordinator/fallback_plan.h"
+#include "control/coordinator/planning/task_cuts.h"
 #include "control/coordinator/route_terms.h"
 #include "control/tasks/task_feeds.h"
 #include "planning/fleet/power_budget.h"
@@ -79,6 +80,8 @@ Place reserved_place(const SiteFacts& facts, const PlannedSite& planned, std::si
     if (is_dispatched) {
       if (const auto alone = estimate_alone(fleet, facts.profiles, task, route))
         way.terms = terms_of(fleet, facts.profiles, *alone, route.gateway);
+      if (const LoadedModel* const loaded = planned.models != nullptr ? planned.models->at(task.model)->inputs.loaded : nullptr)
+        way.terms.cuts = task_cuts(facts.site, facts.profiles, fleet, planned.plan, index, route, loaded->chain);
       if (!task.frames.is_on_node()) release_uplink(way.shares, fleet.cluster.nodes[route.gateway].name);
       if (crosses_power_budget(facts.site, way) && (rate_share < 1 || replicas_of(routes, route.source) > 1))
         way.terms.rate_max_hz = rate_on(task, routes, route);

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 
+#include "control/coordinator/held_model.h"
 #include "control/coordinator/observed/site_facts.h"
 
 namespace tideline::fleet {
@@ -20,6 +21,7 @@ struct PlannedSite {
   const FleetPlan& plan;
   std::shared_ptr<const Cluster> cluster;  // of `fleet`
   bool has_standbys = true;                // as ExecutionOptions::fails_over
+  const HeldModels* models = nullptr;      // null: every task keeps its planned cut
 };
 
 // Returns the place of the admitted task at `index`. If the plan is a degraded one, the task keeps its proven routes to servers

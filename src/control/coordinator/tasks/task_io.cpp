@@ -46,6 +46,7 @@ void count_run(TaskTally& tally, const RunAnswer& answer) {
     if (&*std::ranges::find(answer.stages, stage.node, &StageReport::node) == &stage) farthest = &stage;
   }
   tally.ran(farthest->node, run);
+  tally.took(answer.route);
 }
 
 Status check_inputs(const Fleet& fleet, const FleetTask& task, const HeldModel& model) {

@@ -1,0 +1,15 @@
+// Whether the nodes of a route can take a further cut.
+#pragma once
+
+#include "core/base/cancel.h"
+#include "models/model/blocks.h"
+#include "net/client/client.h"
+
+namespace tideline {
+
+// Asks the two nodes beside the plan's last cut. kUnsupported for one of an earlier release, and kOverloaded if its segment could
+// evict another from memory. `client` is one of `cluster`.
+Status check_room_for_cut(ClusterClient& client, const Cluster& cluster, const Chain& chain, const Plan& plan,
+                          const CancelToken& cancel);
+
+}  // namespace tideline
