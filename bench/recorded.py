@@ -62,6 +62,7 @@ BENCHMARKS = {
     "fleet-plans": Benchmark(['"$BIN/bench_splitting" time'], "Whole plans with the advice for all refusals."),
     "neighbour": Benchmark(['"$PYTHON" bench/fleet/neighbour --runs "${NEIGHBOUR_RUNS:-3}" --phases 1:8,0.7:16,0.5:20,1:20'],
                            "Shares of the wanted results; the first table has the medians of the runs."),
+    "other-sites": Benchmark(['"$PYTHON" bench/fleet/other_sites'], "One run of 15 s; in brackets, without further cuts."),
     "slow-server": Benchmark(['"$PYTHON" bench/fleet/slow_server'], "One run of three minutes, with three fleets at a time."),
     "links": Benchmark([f"bench/adapt/links --faults {some}"
                         for some in ("none narrow silent one-way", "flapping fading delay loss")],
