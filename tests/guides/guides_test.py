@@ -26,16 +26,17 @@ MQTT = "docs/guides/events-and-mqtt.md"
 RECORDERS = "docs/guides/recorders.md"
 SITES = "docs/guides/sites.md"
 FLEETS = "docs/guides/fleets.md"
+SHARE_A_SERVER = "docs/start/share-a-server.md"
 NEED_TRAINING = {"docs/guides/training.md", "docs/guides/noise.md"}
-TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, MQTT, RECORDERS}
+TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, MQTT, RECORDERS, SHARE_A_SERVER}
 REAL_FILES = ("YOLOX_NANO", "ROOM_SCENE", "SITE_SCENE")
 is_recording = False
 
 
 @contextlib.contextmanager
-def new_reader():
+def new_reader(kind=Reader):
     with (contextlib.nullcontext() if is_recording else frozen_costs(), tempfile.TemporaryDirectory() as folder,
-          Reader(pathlib.Path(folder), is_recording) as reader):
+          kind(pathlib.Path(folder), is_recording) as reader):
         yield reader
 
 
@@ -140,6 +141,33 @@ class Guides(unittest.TestCase):
         for command in (self.command("^curl .*detection$"), self.command("^curl .*api_key")):
             response = json.loads(command.stdout.read_text())
             self.assert_person(response["predictions"], ("x_min", "y_min", "x_max", "y_max"))
+
+
+class OneMachineReader(Reader):
+    """127.0.0.1 becomes an address of this process. Unless it records, applications run for a second, and requests have a minute."""
+
+    def localise(self, text):
+        text = text.replace("127.0.0.1", f"{self.network}1")
+        if self.is_recording:
+            return text
+        return re.sub(r"(deadline |timeout[ =])1", r"\g<1>60", re.sub(r"--seconds \d+", "--seconds 1", text))
+
+    def as_on_the_page(self, output):
+        address = f"{self.network}1"
+        padding = " " * (len(address) - len("127.0.0.1"))
+        return output.replace(address, "127.0.0.1").replace(f"address{padding}", "address")
+
+
+class SharedServer(unittest.TestCase):
+    def test_each_service_installs_cuts_on_its_own_gateway_and_answers_correctly(self):
+        reader = self.enterContext(new_reader(OneMachineReader))
+        reader.enter_checkout()
+        reader.install()
+        reader.follow(SHARE_A_SERVER)
+        for number in 1, 2, 3:
+            self.assertIn(f"may take 'split g{number} 0-", (reader.folder / f"g{number}.log").read_text())
+        counts = [line.split(": ")[1] for command in reader.commands if "app.py" in command.text for line in command.lines()]
+        self.assertEqual(counts, [f"{rate} of {rate} on time" for rate in (1, 2, 1) for _ in range(3)])
 
 
 class Openings(unittest.TestCase):

@@ -1,10 +1,10 @@
 """Follows a page of the manual as a reader would.
 
-A code block whose first line is `# NAME.yaml` is saved as that file. Each command of an `sh` block is run by bash and
-must succeed. After a command that ends with `&`, the reader waits until it is ready, unless the next command of the block does
-that. It ends `tideline watch` with Ctrl-C after its first result, unless that reads a video file. The commands of a recorded
-block run in the same way, and their output is compared with the page's or written into it (transcripts.py). Other blocks are
-illustrations.
+A code block whose first line is `# NAME.yaml` or `# NAME.py` is saved as that file. Each command of an `sh` block is run
+by bash and must succeed. After a command that ends with `&`, the reader waits until it is ready, unless the next command of the
+block does that. It ends `tideline watch` with Ctrl-C after its first result, unless that reads a video file. The commands of a
+recorded block run in the same way, and their output is compared with the page's or written into it (transcripts.py). Other blocks
+are illustrations.
 
 Only these things differ from the page:
 - 192.0.2.N becomes a loopback address of this process, with the same port; the camera's becomes that of rtsp_camera.py.
@@ -125,7 +125,7 @@ class Reader(contextlib.ExitStack):
         """Calls `after` with each command, once that has finished or is ready."""
         text, recorded = (ROOT / page).read_text(), []
         for block in transcripts.blocks(text):
-            if name := re.match(r"# ([\w-]+\.yaml)\n", block.body):
+            if name := re.match(r"# ([\w-]+\.(?:yaml|py))\n", block.body):
                 (self.folder / name[1]).write_text(self.localise(block.body))
             elif block.options is not None:
                 recorded.append((block.span, self.transcript(page, block, after)))
@@ -198,7 +198,7 @@ class Reader(contextlib.ExitStack):
 
     def wait_until_ready(self, command):
         line = command.text
-        if server := re.match(r"tideline (?:node|detector) .*--listen (?:tcp://)?([\d.]+):(\d+)", line):
+        if server := re.match(r"tideline (?:node|detector|serve) .*--listen (?:tcp://)?([\d.]+):(\d+)", line):
             self.wait_for(line, lambda: accepts_connections(server[1], server[2]))
         elif server := re.match(r"ntfy serve .*--listen-http ([\d.]+):(\d+)", line):
             self.wait_for(line, lambda: accepts_connections(server[1], server[2]))

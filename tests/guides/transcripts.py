@@ -39,6 +39,8 @@ DEPEND_ON_TIMES = re.compile("|".join([
     # The stages of a run, the placements of a fleet's tasks, and the rate and input size of `watch`.
     r"\w+ compute ", r"\w+ -> \w+ #$", r"\w+ queue #", r"\w+( # task\))? running ", r"note: # per source",
     r"note: the detector' input ",
+    # The routes that requests take under load.
+    r'tideline_route_results_total\S+route="(split|everything on) ',
 ]))
 
 
