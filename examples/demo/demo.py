@@ -14,9 +14,10 @@ from costs import HERE, Costs, measure
 from fixed_cuts import best_fixed_cuts
 from page import page
 from program import DemoError, Program
-from report import Report, gateway_percent, server_percent
-from scenario import DEPOT, Scenario, Tasks
-from sides import Placement, Trial, sides
+from report import Report
+from samples import Sample
+from scenario import DEPOT, Scenario
+from sides import Trial, sides
 
 
 def say(text: str) -> None:
@@ -29,14 +30,13 @@ def fits_at_once(scenario: Scenario, costs: Costs, side_count: int) -> bool:
     return cores <= 0.8 * len(os.sched_getaffinity(0))
 
 
-def show_arrival(scenario: Scenario, costs: Costs, tasks: Tasks, placement: Placement) -> None:
-    if tasks == scenario.steps[0]:
-        say("  time  tasks  server load   share of each task's model on its gateway, in % (- is refused)")
-    shares = [gateway_percent(costs, task, placement) for task in tasks]
-    say(f"{scenario.arrival_s(tasks[-1]):4g} s {len(tasks):6} {server_percent(scenario, costs, placement):10} %"
-        + "".join(f"{'-' if share is None else share:>4}" for share in shares))
-    if tasks == scenario.tasks:
-        say(f"\nAll tasks have arrived. They run until {scenario.duration_s} s.")
+def show_sample(scenario: Scenario, sample: Sample) -> None:
+    if sample.end_s == scenario.sample_s:
+        say("  time  server speed   load   share of each task's model on its gateway, in % (- is no result)")
+    slow = scenario.slowdown
+    speed = slow.speed if slow and slow.start_s < sample.end_s <= slow.end_s else 1
+    shares = (sample.gateway_percent.get(task.name, "-") for task in scenario.tasks if scenario.arrival_s(task) < sample.end_s)
+    say(f"{sample.end_s:4g} s {100 * speed:11.0f} % {sample.server_percent:4} %" + "".join(f"{share:>4}" for share in shares))
 
 
 def run(program: Program, scenario: Scenario, model_folder: Path) -> Report:
@@ -55,9 +55,9 @@ def run(program: Program, scenario: Scenario, model_folder: Path) -> Report:
                   for index, side in enumerate(sides(fixed.cuts))]
         at_once = fits_at_once(scenario, costs, len(trials))
         say(f"\nTideline, whole models and the fixed cuts run {'side by side' if at_once else 'in turn on this slow host'}, "
-            f"each on {len(scenario.tasks)} gateways and one server.")
+            f"each on {len(scenario.tasks)} gateways and one server, for {scenario.duration_s} s.")
         trials[0].on_dashboard = lambda address: say(f"Tideline's dashboard, while it runs: {address}\n")
-        trials[0].on_arrival = lambda tasks, placement: show_arrival(scenario, costs, tasks, placement)
+        trials[0].on_sample = lambda sample: show_sample(scenario, sample)
         with ThreadPoolExecutor(len(trials) if at_once else 1) as pool:
             try:
                 futures = [pool.submit(trial.run) for trial in trials]

@@ -1,12 +1,12 @@
 """The report as one self-contained HTML page."""
+from collections.abc import Callable
 from html import escape
 
-from report import Report, gateway_percent, server_percent, table
-from scenario import Task
+from report import Report, table
+from scenario import Scenario, Task
 from sides import Placement
 
 COLOURS = ("#0b62a4", "#6b6b6b", "#b85c00")
-PERIODS_PER_STEP = 2
 STYLE = """
 body { font: 16px/1.5 system-ui, sans-serif; color: #1b1f23; max-width: 62rem; margin: 2rem auto; padding: 0 1rem }
 .scroll { overflow-x: auto }
@@ -29,37 +29,46 @@ def label(x: float, y: float, text: object, anchor: str = "start") -> str:
     return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}">{escape(str(text))}</text>'
 
 
+def slow_band(scenario: Scenario, x: Callable[[float], float], top: int, bottom: int) -> list[str]:
+    if not (slow := scenario.slowdown):
+        return []
+    left, right = x(slow.start_s), x(slow.end_s)
+    return [f'<rect x="{left:.0f}" y="{top}" width="{right - left:.0f}" height="{bottom - top}" fill="#fbe3cf"/>',
+            label((left + right) / 2, top + 16, f"server at {100 * slow.speed:g} % speed", "middle")]
+
+
 def cut_chart(report: Report) -> str:
-    """A row for each task, and a column for Tideline's plan after each arrival."""
+    """A row for each task, and a column for each sample of Tideline's results."""
     scenario, costs, tasks = report.scenario, report.costs, report.scenario.tasks
     left, top, height = 230, 52, 22
-    width, bottom = (955 - left) / len(scenario.steps), top + height * len(tasks) + 8
+    width, bottom = (940 - left) * scenario.sample_s / scenario.duration_s, top + height * len(tasks) + 8
 
-    def cell(x: float, y: float, percent: int | None, colour: str) -> str:
-        box = f'<rect x="{x:.0f}" y="{y}" height="{height - 2}"'
-        return (f'{box} width="{width - 3:.0f}" fill="#eef1f4"/>'
-                f'{box} width="{(width - 3) * (percent or 0) / 100:.0f}" fill="{colour}"/>'
-                + label(x + width / 2 - 1, y + 15, "-" if percent is None else percent, "middle"))
+    def x(seconds: float) -> float:
+        return left + width * seconds / scenario.sample_s
 
-    title = "Share of each model that runs on its gateway as tasks arrive, in % (- is refused)"
-    parts = [label(left, 18, title), label(5, 44, "task"), label(135, 44, "gateway", "end"), label(220, 44, "uplink", "end"),
-             label(5, bottom + 15, "planned load of the server, %")]
+    def cell(end_s: float, y: int, percent: int | None, colour: str) -> str:
+        box = f'<rect x="{x(end_s) - width + 0.5:.1f}" y="{y}" width="{width - 1:.1f}" height="{height - 2}"'
+        return (f'{box} fill="#f4f6f8"/>{box} fill="{colour}" opacity="{(percent or 0) / 100}"/>'
+                + label(x(end_s) - width / 2, y + 14, "-" if percent is None else percent, "middle"))
+
+    title = "Share of each model that ran on its gateway, in % (- is no result)"
+    parts = [*slow_band(scenario, x, 28, bottom + height + 2), label(left, 18, title), label(5, 44, "task"),
+             label(135, 44, "gateway", "end"), label(220, 44, "uplink", "end"), label(5, bottom + 15, "load of the server, %")]
+    parts += [label(x(second), bottom + height + 18, f"{second} s", "middle") for second in range(0, scenario.duration_s + 1, 20)]
     for line, task in enumerate(tasks):
         y = top + line * height + 15
         parts += [label(5, y, task.name), label(135, y, f"{costs.whole_ms(task.model, task.name) / 1000:.1f} s", "end"),
                   label(220, y, f"{task.uplink_mbit_s:g} Mbit/s", "end")]
-    for column, (present, placement) in enumerate(zip(scenario.steps, report.outcomes[0].placements[:-1], strict=True)):
-        x = left + column * width
-        parts += [label(x + width / 2, 44, f"{len(present)} tasks at {scenario.arrival_s(present[-1]):g} s", "middle"),
-                  cell(x, bottom, server_percent(scenario, costs, placement), "#9cc7e8")]
-        parts += [cell(x, top + line * height, gateway_percent(costs, task, placement), "#7fcfa2")
-                  for line, task in enumerate(present)]
-    return svg(title, bottom + height + 5, parts)
+    for sample in report.outcomes[0].samples:
+        cells = [cell(sample.end_s, top + line * height, sample.gateway_percent.get(task.name), "#3cb474")
+                 for line, task in enumerate(tasks) if scenario.arrival_s(task) < sample.end_s]
+        parts.append(f'<g font-size="11">{"".join(cells)}{cell(sample.end_s, bottom, sample.server_percent, "#7db5e0")}</g>')
+    return svg(title, bottom + height + 26, parts)
 
 
 def timeline(report: Report) -> str:
     scenario = report.scenario
-    step_s, most = PERIODS_PER_STEP * scenario.period_s, len(scenario.tasks) / scenario.period_s
+    step_s, most = scenario.sample_s, len(scenario.tasks) / scenario.period_s
 
     def x(seconds: float) -> float:
         return round(30 + 900 * seconds / scenario.duration_s, 1)
@@ -67,7 +76,8 @@ def timeline(report: Report) -> str:
     def y(rate: float) -> float:
         return round(220 - 200 * rate / most, 1)
 
-    parts = [label(x(second), 238, f"{second} s", "middle") for second in range(0, scenario.duration_s + 1, 10)]
+    parts = slow_band(scenario, x, 5, 220)
+    parts += [label(x(second), 238, f"{second} s", "middle") for second in range(0, scenario.duration_s + 1, 10)]
     parts += [f'<path d="M30 {y(rate)}h900" stroke="#e3e6ea"/>' + label(22, y(rate) + 4, rate, "end")
               for rate in range(int(most) + 1)]
     for index, (outcome, colour) in enumerate(zip(report.outcomes, COLOURS, strict=True)):
@@ -86,7 +96,7 @@ def describe(report: Report, task: Task, placement: Placement) -> str:
         return "refused"
     if cut == len(model.blocks):
         return "on the gateway"
-    where = f"cut at {gateway_percent(report.costs, task, placement)} %" if cut else "on the server"
+    where = f"cut at {100 * model.share_before(cut):.0f} %" if cut else "on the server"
     return f"{where}, sends {model.cut_bytes[cut] / 1000:.0f} kB"
 
 
@@ -108,7 +118,7 @@ def page(report: Report) -> str:
 <h1>Many gateways, one busy server</h1>
 {html_table("counts", headings, counts)}
 <ul>{"".join(f"<li>{escape(sentence)}</li>" for sentence in report.conditions())}</ul>
-<h2>Tideline's cuts as the server fills</h2>
+<h2>Tideline's cuts as the server slows down and fills</h2>
 {cut_chart(report)}
 <h2>Results on time, per second</h2>
 {timeline(report)}

@@ -55,8 +55,8 @@ class Program:
         """Runs in the folder of its log, until the end of the `with` block."""
         with log.open("w") as output:
             # Linux shares the processors equally between sessions. In one session, all nodes together would get one share.
-            process = subprocess.Popen([self.path, *words], cwd=log.parent, stdin=subprocess.DEVNULL, stdout=output,
-                                       stderr=output, start_new_session=True)
+            process = subprocess.Popen([self.path, *words], cwd=log.parent, stdin=subprocess.PIPE, stdout=output,
+                                       stderr=output, bufsize=0, start_new_session=True)
         with process:
             try:
                 yield Daemon(self, process, log)
@@ -76,6 +76,11 @@ class Daemon:
         if self.process.poll() is not None:
             last_lines = self.log.read_text()[-2000:]
             raise DemoError(f"the {self.log.stem} process ended with code {self.process.returncode}:\n{last_lines}")
+
+    def send_line(self, line: str) -> None:
+        self.check_alive()
+        assert self.process.stdin is not None
+        self.process.stdin.write(f"{line}\n".encode())
 
     def wait_for_output(self, pattern: str) -> re.Match[str]:
         def search() -> re.Match[str] | None:

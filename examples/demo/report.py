@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
 from costs import Costs
-from scenario import SERVER, Scenario, Task
-from sides import Outcome, Placement, Result
+from scenario import SERVER, Scenario
+from sides import Outcome, Result
 
 Table = list[list[str]]  # The first row has the headings.
 WIDTH = 120
@@ -24,17 +24,6 @@ def aligned(table: Table) -> str:
 def span(values: Iterable[float], form: str = "g") -> str:
     ordered = sorted(values)
     return " to ".join(dict.fromkeys(format(value, form) for value in (ordered[0], ordered[-1])))
-
-
-def gateway_percent(costs: Costs, task: Task, placement: Placement) -> int | None:
-    """The share of the model's time that the gateway runs; None if the task does not run."""
-    return round(100 * costs.models[task.model].share_before(placement[task.name])) if task.name in placement else None
-
-
-def server_percent(scenario: Scenario, costs: Costs, placement: Placement) -> int:
-    """The server's planned load."""
-    host_ms = sum(costs.models[scenario.task(name).model].tail_ms[cut] for name, cut in placement.items())
-    return round(100 * host_ms * costs.slowdowns[SERVER] / (1000 * scenario.period_s))
 
 
 @dataclass(frozen=True)
@@ -64,13 +53,16 @@ class Report:
         scenario, costs, tasks = self.scenario, self.costs, self.scenario.tasks
         gateway_s = span((costs.whole_ms(task.model, task.name) / 1000 for task in tasks), ".1f")
         server_s = span((costs.whole_ms(model, SERVER) / 1000 for model in scenario.models), ".2f")
+        slowdown = [f"From {slow.start_s:g} to {slow.end_s:g} s, the server has {100 * slow.speed:g} % of its speed. "
+                    f"Further tasks arrive from {slow.recovered_s:g} s."] if (slow := scenario.slowdown) else []
         return [f"{len(tasks)} emulated gateways share one server for {scenario.duration_s} s. Their tasks arrive in groups of "
                 f"{scenario.group_size}, {scenario.arrival_gap_s:g} s apart. Each wants a result every {scenario.period_s:g} s, "
                 f"within {scenario.deadline_ms / 1000:g} s.",
                 f"A whole model takes {gateway_s} s on a gateway, and {server_s} s on the server, exactly as profiled. "
                 f"Uplinks have {span(task.uplink_mbit_s for task in tasks)} Mbit/s.",
-                "The rivals have the same admission and dispatcher. Whole models run on the gateway or the server; the fixed cut "
-                "of each model is chosen with hindsight.",
+                *slowdown,
+                "The rivals have the same admission, dispatcher and queue. Whole models run on the gateway or the server; the "
+                "fixed cut of each model is chosen with hindsight of the arrivals.",
                 "The site is chosen so that splitting pays: the server is busy, most uplinks are wide, and most gateways alone "
                 "narrowly miss the deadline."]
 
@@ -83,12 +75,21 @@ def table(runs: Sequence[Report]) -> Table:
     def row(title: str, figure: Callable[[Report, Outcome], float], form: str = "g") -> list[str]:
         return [title, *(span(map(figure, runs, side), form) for side in zip(*(run.outcomes for run in runs), strict=True))]
 
-    tasks, frames = runs[0].scenario.tasks, runs[0].scenario.frames
+    def on_time(title: str, start_s: float, end_s: float) -> list[str]:
+        wanted = sum(scenario.frames_before(task, end_s) - scenario.frames_before(task, start_s) for task in tasks)
+        return row(f"{title}, of {wanted}",
+                   lambda run, outcome: sum(start_s <= result.frame_s < end_s for result in run.timely(outcome)))
+
+    scenario = runs[0].scenario
+    tasks, slow = scenario.tasks, scenario.slowdown
+    phases = [on_time("on time while the server is slow", slow.start_s, slow.end_s),
+              on_time("on time after the last arrival", scenario.arrival_s(tasks[-1]), scenario.duration_s)] if slow else []
     gains = row("Tideline's results over theirs", Report.gain, ".2f")
     gains[1] = ""
     return [["", *(outcome.side.name for outcome in runs[0].outcomes)],
             row(f"tasks admitted, of {len(tasks)}", lambda _, outcome: len(outcome.placements[-1])),
-            row(f"results on time, of {sum(map(frames, tasks))}", lambda run, outcome: len(run.timely(outcome))),
+            on_time("results on time", 0, scenario.duration_s),
+            *phases,
             row("late or dropped", Report.missed),
             row("different from the unsplit model", Report.wrong),
             gains]

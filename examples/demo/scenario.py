@@ -23,6 +23,16 @@ Tasks = tuple[Task, ...]
 
 
 @dataclass(frozen=True)
+class Slowdown:
+    """The server loses speed without telling anyone. Arrivals pause from its start until the site has recovered."""
+
+    speed: float  # Over the profiled one.
+    start_s: float
+    end_s: float
+    recovered_s: float
+
+
+@dataclass(frozen=True)
 class Scenario:
     tasks: Tasks  # In the order of arrival.
     server_ms: float  # The time of the first task's model on the server.
@@ -34,6 +44,12 @@ class Scenario:
     rtt_ms: float = 10
     profile_margin: float = 1.05
     has_steady_nodes: bool = True  # Otherwise a node's speed varies with the host's.
+    slowdown: Slowdown | None = None
+
+    @property
+    def sample_s(self) -> float:
+        """The resolution of the charts."""
+        return 2 * self.period_s
 
     @property
     def models(self) -> list[str]:
@@ -48,11 +64,15 @@ class Scenario:
         return next(task for task in self.tasks if task.name == name)
 
     def arrival_s(self, task: Task) -> float:
-        return self.tasks.index(task) // self.group_size * self.arrival_gap_s
+        due_s, slow = self.tasks.index(task) // self.group_size * self.arrival_gap_s, self.slowdown
+        return due_s + slow.recovered_s - slow.start_s if slow and due_s >= slow.start_s else due_s
+
+    def frames_before(self, task: Task, end_s: float) -> int:
+        return max(0, math.ceil((end_s - self.arrival_s(task)) / self.period_s))
 
     def frames(self, task: Task) -> int:
         """The results that the task wants, from its arrival to the end."""
-        return math.ceil((self.duration_s - self.arrival_s(task)) / self.period_s)
+        return self.frames_before(task, self.duration_s)
 
 
 # A parcel depot: cameras over the belts find labels, and those at the desks read addresses.
@@ -80,5 +100,6 @@ DEPOT = Scenario(
     period_s=2.5,
     arrival_gap_s=10,
     group_size=4,
-    duration_s=110,
+    duration_s=130,
+    slowdown=Slowdown(speed=0.5, start_s=20, end_s=50, recovered_s=80),
 )

@@ -1,10 +1,11 @@
 """One side of the comparison: its own nodes and coordinator, taken through the scenario.
 
-The sides differ only in their tasks' `allowed_cuts`. Admission, dispatcher, profiles and inputs are the same.
+The sides differ only in their tasks' `allowed_cuts`. Admission, dispatcher, queues, profiles and inputs are the same.
 """
 import json
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass
 from datetime import datetime
@@ -14,7 +15,8 @@ from typing import Any
 from answers import agree
 from costs import Costs
 from fleet_files import Cuts, task_keys, write_fleet
-from program import Program
+from program import Daemon, Program
+from samples import Sample, take_samples
 from scenario import SERVER, Scenario, Tasks
 
 
@@ -46,6 +48,7 @@ class Outcome:
     placements: list[Placement]  # After each arrival, and at the end.
     results: list[Result]
     unanswered: int  # Frames of admitted tasks that were dropped or failed.
+    samples: list[Sample]  # Only of a side with a dashboard.
 
 
 @dataclass
@@ -57,11 +60,12 @@ class Trial:
     side: Side
     folder: Path  # An empty one, inside the folder that `measure` has filled.
     on_dashboard: Callable[[str], None] | None = None
-    on_arrival: Callable[[Tasks, Placement], None] = lambda _tasks, _placement: None
+    on_sample: Callable[[Sample], None] = lambda _sample: None
 
     def run(self) -> Outcome:
         self.folder.mkdir(exist_ok=True)
-        with ExitStack() as stack:
+        # After an error the daemons end first, which ends the threads at their next step.
+        with ThreadPoolExecutor() as threads, ExitStack() as stack:
             nodes = {name: stack.enter_context(self.program.daemon(self.folder / f"{name}.log", *self.node_command(name)))
                      for name in self.costs.slowdowns}
             addresses = {name: node.wait_for_output(r"listening on (\S+)\n")[1] for name, node in nodes.items()}
@@ -69,17 +73,38 @@ class Trial:
             coordinator = stack.enter_context(self.program.daemon(
                 self.folder / "coordinator.log", "fleet", "up", "fleet.yaml", "--evictions", "0",
                 *(() if self.on_dashboard else ("--dashboard", "off"))))
+            dashboard = None
             if self.on_dashboard:
-                self.on_dashboard(coordinator.wait_for_output(r"(http://\S+)\s")[1])
+                dashboard = coordinator.wait_for_output(r"(http://\S+)\s")[1]
+                self.on_dashboard(dashboard)
             coordinator.wait_for_output("control at")
             self.program.wait_for("the first tasks' models to reach their nodes", self.has_started, 0.5)
             start_unix_s = time.time()
+            # A reload can take seconds, which must delay neither of these.
+            slowing = threads.submit(self.slow_down, nodes[SERVER])
+            sampling = threads.submit(self.watch, dashboard) if dashboard else None
             placements = self.play(addresses)
+            slowing.result()
+            samples = sampling.result() if sampling else []
             unanswered = sum(task["dropped"] + task["failed"] for task in self.status())
             for daemon in (coordinator, *nodes.values()):
                 daemon.check_alive()
         events = map(json.loads, (self.folder / "events.jsonl").read_text().splitlines())
-        return Outcome(self.side, placements, [self.result_of(event, start_unix_s) for event in events], unanswered)
+        return Outcome(self.side, placements, [self.result_of(event, start_unix_s) for event in events], unanswered, samples)
+
+    def slow_down(self, server: Daemon) -> None:
+        if slow := self.scenario.slowdown:
+            self.program.sleep(slow.start_s)
+            server.send_line(f"load {1 / slow.speed}")
+            self.program.sleep(slow.end_s - slow.start_s)
+            server.send_line("load 1")
+
+    def watch(self, dashboard: str) -> list[Sample]:
+        samples = []
+        for sample in take_samples(self.program, self.scenario, self.costs, dashboard):
+            self.on_sample(sample)
+            samples.append(sample)
+        return samples
 
     def play(self, addresses: dict[str, str]) -> list[Placement]:
         start, placements = time.monotonic(), []
@@ -89,7 +114,6 @@ class Trial:
                 self.write(tasks, addresses)
                 self.program.run(self.folder, "fleet", "reload", "fleet.yaml")
             placements.append(self.placement())
-            self.on_arrival(tasks, placements[-1])
         # The last frames get their whole deadline too.
         self.program.sleep(start + self.scenario.duration_s + self.scenario.deadline_ms / 1000 - time.monotonic())
         return [*placements, self.placement()]
@@ -100,7 +124,7 @@ class Trial:
         if self.scenario.has_steady_nodes:
             words += [f"--slowdown-profile=../{model}.profile.json" for model in self.scenario.models]
         if name == SERVER:
-            return words
+            return [*words, "--emulation-input"] if self.scenario.slowdown else words
         mbit_s = self.scenario.task(name).uplink_mbit_s
         return [*words, "--link", f"{SERVER}=rtt:{self.scenario.rtt_ms:g}ms,bandwidth:{mbit_s:g}Mbit/s"]
 
