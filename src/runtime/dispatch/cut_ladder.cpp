@@ -97,8 +97,10 @@ const CutTerms* CutLadder::shallower(Millis now, Millis time_left) const {
   if (is_deeper(first) || link_.at(now) * first.link_time > period()) return nullptr;
   // It should have time to wait for one other run on the server. A slow server affords that only to important tasks.
   const Millis margin = is_important_ || server_.at(now) < kSlowNode ? server_.at(now) * planned.server_time : Millis(0);
-  const bool is_late = planned_losses_ >= kStarvedLosses ||
-                       (gateway_.at(now) >= kSlowNode && backlog(now, planned) + latency(now, planned) + margin > time_left);
+  // A server that has slowed down as much would lose more results of others than this task gains.
+  const bool is_slower = gateway_.at(now) >= kSlowNode * std::max(1.0, server_.at(now));
+  const bool is_late = (planned_losses_ >= kStarvedLosses && server_.at(now) < kSlowNode) ||
+                       (is_slower && backlog(now, planned) + latency(now, planned) + margin > time_left);
   return is_late && latency(now, first) < latency(now, planned) ? &first : nullptr;
 }
 
@@ -238,7 +240,7 @@ void CutLadder::measure(Millis now, const Choice& choice, const Outcome& outcome
     if (!std::exchange(rung->second.is_warm, true) && now < choice.overdue_at) return;
   }
   const CutTimes& times = *outcome.times;
-  if (cut.server_time > Millis(0)) server_.add(now, times.server / cut.server_time, kSteadyWeight);
+  if (cut.server_time > Millis(0)) server_.add(now, times.server / cut.server_time, kQuickWeight);
   if (is_telling(choice, &CutTerms::gateway_time)) {
     gateway_.add(now, times.gateway / cut.gateway_time, kQuickWeight);
     gateway_wait_ms_.add(now, std::max(Millis(0), times.gateway_wait - choice.backlog).count(), kSteadyWeight);
