@@ -371,8 +371,8 @@ TEST(Hedges, RanksAndPathsFollowTheReleasedFields) {
   };
   check(wire::Run{}, wire::Run{.spare_rank = 3});
   check(RunResult{.stages = {{.node = "a"}}}, RunResult{.stages = {{.node = "a", .path = {1, 2, 3}}}});
-  check(RunResult{.stages = {{.node = "a", .path = {1, 2, 3}}}},
-        RunResult{.stages = {{.node = "a", .path = {1, 2, 3}, .load_percent = 90}}});
+  check(RunResult{.stages = {{.node = "a", .path = {1, 2, 3}}, {.node = "b"}}},
+        RunResult{.stages = {{.node = "a", .path = {1, 2, 3}, .load_percent = 90}, {.node = "b"}}});
 }
 
 TEST(Video, AQuantiserFollowsTheRank) {

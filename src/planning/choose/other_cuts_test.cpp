@@ -72,7 +72,7 @@ TEST_F(OtherCuts, NoneCrossesALinkThatIsPaidFor) {
 TEST_F(OtherCuts, NoneForStateNoiseVideoOrASmallNode) {
   const std::vector<std::function<void()>> changes{[&] { chain_.state.emplace_back(); }, [&] { chain_.noise_cut = 1; },
                                                    [&] {
-                                                     plan_.codecs = {"h264", "raw"};
+                                                     plan_.codecs = {"h264:28", "raw"};
                                                    },
                                                    [&] { cluster_.nodes.back().memory_bytes = 60'000'000; }};
   for (const auto& change : changes) {
