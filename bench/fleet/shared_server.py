@@ -25,7 +25,7 @@ ON_SERVER = ["taskset", "-c", SERVER_CORE]
 # Of its core, at its planned speed. With more, the gateways' real work would overload the other core.
 SERVER_SHARE = 0.5
 LINK_MBIT_S, LINK_RTT_MS = 1000, 1
-RECOVERY_S, INSTALLATION_S_MAX = 20, 15
+RECOVERY_S, INSTALLATION_S_MAX, PROFILES = 20, 15, 3
 # A client of `serve` hangs up after so many deadlines.
 CLIENT_PATIENCE = 1.2
 # Each step of niceness divides a process's weight in Linux's scheduler by this.
@@ -80,10 +80,15 @@ def copy_reader(folder: Path) -> Path:
 
 
 def profiled_model(work: Workspace, file: Path | None, profile: Path | None) -> Model:
+    def measure() -> str:
+        work.tideline("profile --time 3s --codecs none", model.file, "--input", model.picture, "--out", model.profile,
+                      program=[*ON_SERVER, BINARY])
+        return model.profile.read_text()
+
     model = Model((file or copy_reader(work.folder)).absolute(), (profile or work.folder / "profile.json").absolute())
     if not model.profile.exists():
-        work.tideline("profile --time 4s --codecs none", model.file, "--input", model.picture, "--out", model.profile,
-                      program=[*ON_SERVER, BINARY])
+        # The fastest counts: a profile from a slow moment of the host would make every load lighter than stated.
+        model.profile.write_text(min((measure() for _ in range(PROFILES)), key=lambda text: json.loads(text)["whole_ms"]))
     return model
 
 
