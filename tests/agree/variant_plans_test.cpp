@@ -181,8 +181,8 @@ std::vector<std::string> plans_around_an_outage(std::optional<double> least, dou
         if (action.kind == adapt::Action::Kind::kInstall || action.kind == adapt::Action::Kind::kTrial)
           seen.ready.push_back(action.installation);
     }
-    names.push_back(
-        plans.name(std::ranges::find(state.installations, state.active.value(), &adapt::ControlState::Installation::id)->plan));
+    names.push_back(plans.name(
+        std::ranges::find(state.routes.sessions(), state.active.value(), &dispatch::RouteSet::Session::key)->route.plan));
   }
   return names;
 }

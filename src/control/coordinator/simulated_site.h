@@ -1,6 +1,6 @@
 // The nodes and links of test_site.h on a virtual clock, for the simulation in recovery_test.cpp. Nodes keep reservations,
 // refuse, die and slow down, and the uplinks follow a trace. Each source has a real dispatcher, which sends its cameras' frames
-// through the real queues and share books of those nodes, and one deep queue on each link.
+// through the real queues and share books of those nodes, and one deep queue on each link. Each task has a real RouteSet.
 #pragma once
 
 #include <algorithm>
@@ -9,13 +9,17 @@
 #include <future>
 #include <list>
 
+#include <fmt/ranges.h>
+
 #include "control/coordinator/coordinator_setup.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "node/daemon/shares.h"
 #include "node/queue/simulated_engine.h"
 #include "planning/fleet/site.h"
 #include "planning/fleet/test_site.h"
 #include "runtime/dispatch/dispatcher.h"
+#include "runtime/dispatch/route_set.h"
 
 namespace tideline::fleet::simulated {
 
@@ -58,6 +62,9 @@ class Host final : public TaskCameras {
   Status deploy(std::size_t source, const CameraRoutes& routes, const Cluster& cluster, const CancelToken& cancel) override;
   bool has_standby() const override { return routes_.size() > 1; }
   void rest() override {
+    set_.want({});
+    (void)set_.step(Millis(0));
+    installed_.clear();
     routes_.clear();
     offer();
   }
@@ -76,17 +83,19 @@ class Host final : public TaskCameras {
 
  private:
   friend class Site;
-  using Bookings = std::map<std::size_t, std::shared_ptr<ShareBook::Booking>>;  // by node
   struct Route {
     dispatch::RouteOffer offer;
     Plan plan;
     std::map<std::size_t, std::uint64_t> sessions = {};  // by node, when it was installed
     Bookings bookings = {};
+    NodeShares shares = {};
   };
 
   bool works(const Route& route) const;
   bool works() const { return !routes_.empty() && works(routes_.front()); }
-  Route install(const Plan& plan, const dispatch::RouteTerms& terms);
+  dispatch::WantedRoute wanted(const Plan& plan, const NodeShares& shares, bool is_planned);
+  Status install(Route& route, const Plan& plan, const NodeShares& shares);
+  void limit_shares(Route& route, NodeShares most);
   void offer();
   dispatch::Dispatcher& dispatcher() const;
 
@@ -95,9 +104,11 @@ class Host final : public TaskCameras {
   const RequestSink sink_;
   const std::uint64_t account_ = wire::account_named(task_.name);
   CameraRoutes planned_;
-  std::vector<Route> routes_;
+  dispatch::RouteSet set_;
+  std::vector<Plan> plans_;  // by PlanKey
+  std::map<dispatch::SessionKey, Route> installed_;
+  std::vector<Route> routes_;  // as offered, without their bookings
   dispatch::TaskId id_ = 0;
-  dispatch::RouteId last_route_ = 0;
   Millis next_frame_{0};
   std::map<dispatch::FrameId, Millis> arrivals_;
   mutable FrameCounts counts_;
@@ -200,7 +211,7 @@ class Site {
   // After the bookings of lost sessions have ended, and the other site has asked for its share.
   ShareBook& book_of(std::size_t node) {
     for (const auto& [task, host] : hosts)
-      for (Host::Route& route : host->routes_)
+      for (auto& [key, route] : host->installed_)
         if (route.bookings.contains(node) && route.sessions.at(node) != session_of(node)) route.bookings.erase(node);
     const auto ppm = static_cast<std::uint32_t>(world_.nodes[node].foreign_share * limits::kShareMax);
     if (auto booked = books_[node].book({.account = kForeignAccount}, {.compute_ppm = ppm})) foreign_[node] = std::move(*booked);
@@ -425,28 +436,57 @@ inline dispatch::Dispatcher& Host::dispatcher() const { return site_.dispatchers
 
 inline bool Host::works(const Route& route) const { return site_.are_open(route.sessions); }
 
-inline Host::Route Host::install(const Plan& plan, const dispatch::RouteTerms& terms) {
-  const auto same = std::ranges::find(routes_, plan, &Route::plan);
-  Route route{.offer = {same != routes_.end() && works(*same) ? same->offer.id : ++last_route_, terms}, .plan = plan};
+inline dispatch::WantedRoute Host::wanted(const Plan& plan, const NodeShares& shares, bool is_planned) {
+  const auto key = static_cast<dispatch::PlanKey>(std::ranges::find(plans_, plan) - plans_.begin());
+  if (key == plans_.size()) plans_.push_back(plan);
+  return {key, fmt::to_string(fmt::join(plan.route, " ")), plan.route, shares, is_planned};
+}
+
+inline Status Host::install(Route& route, const Plan& plan, const NodeShares& shares) {
+  auto booked = site_.check(plan, shares, account_);
+  if (!booked && is_share_refused(booked.error())) limit_shares(route, shares);
+  if (!booked) return booked.error();
+  route = {.offer = {}, .plan = plan, .bookings = std::move(*booked), .shares = shares};
   for (const std::string& name : plan.route) {
     const std::size_t node = node_index(site_.fleet_.cluster, name);
     route.sessions[node] = site_.session_of(node);
   }
-  return route;
+  return {};
+}
+
+inline void Host::limit_shares(Route& route, NodeShares most) {
+  for (auto& [node, booking] : route.bookings) {
+    const std::string& name = site_.fleet_.cluster.nodes[node].name;
+    wire::Share& share = route.shares[name];
+    share.compute_ppm = std::min(share.compute_ppm, most[name].compute_ppm);
+    booking = site_.books_[node].book({.account = account_, .session = wire::new_session_in(account_)}, share).value();
+  }
 }
 
 inline Status Host::deploy(std::size_t /*source*/, const CameraRoutes& routes, const Cluster& /*cluster*/,
                            const CancelToken& /*cancel*/) {
+  using enum dispatch::RouteAction::Kind;
   ++deployments;
-  TIDELINE_TRY(Bookings booked, site_.check(routes.plan, routes.shares, account_));
-  std::vector<Route> next{install(routes.plan, routes.terms)};
-  next.front().bookings = std::move(booked);
-  if (const auto& standby = routes.standby; site_.has_frames_ && standby && site_.check(standby->plan, NodeShares(), account_))
-    next.push_back(install(standby->plan, standby->terms));
-  routes_ = std::move(next);
-  planned_ = routes;
+  const Millis now = site_.now_;
+  for (const auto& [key, route] : installed_)
+    if (!works(route)) set_.fail(key, now);
+  std::vector order{wanted(routes.plan, routes.shares, true)};
+  if (site_.has_frames_ && routes.standby) order.push_back(wanted(routes.standby->plan, {}, false));
+  set_.want(std::move(order));
+  for (auto actions = set_.step(now); !actions.empty(); actions = set_.step(now))
+    for (const dispatch::RouteAction& action : actions) {
+      if (action.kind == kInstall)
+        set_.finish(action.session, install(installed_[action.session], plans_[action.plan], action.shares), now);
+      if (action.kind == kYield) limit_shares(installed_.at(action.session), action.shares);
+      if (action.kind == kRetire) installed_.erase(action.session);
+    }
+  if (!set_.refusal()) planned_ = routes;
+  routes_.clear();
+  for (const auto& [position, key, id] : set_.offered())
+    routes_.push_back(
+        {{id, position == 0 ? planned_.terms : planned_.standby->terms}, installed_.at(key).plan, installed_.at(key).sessions});
   offer();
-  return {};
+  return set_.refusal() ? *set_.refusal() : Status();
 }
 
 inline void Host::offer() {

@@ -6,6 +6,7 @@
 #include "core/base/refusals.h"
 #include "core/codec/video.h"
 #include "net/client/reach.h"
+#include "net/wire/share.h"
 
 namespace tideline {
 namespace {
@@ -42,10 +43,7 @@ NodeShares ClusterClient::shares_in(const Deployed& plan) {
     for (const wire::ProgramStage& stage : part.stages) {
       if (!has_share(stage)) continue;
       wire::Share& most = shares[cluster_.nodes[part.way.destination()].name];
-      most = {.compute_ppm = std::max(most.compute_ppm, stage.share.compute_ppm),
-              .burst_ms = std::max(most.burst_ms, stage.share.burst_ms),
-              .link_bytes_per_s = std::max(most.link_bytes_per_s, stage.share.link_bytes_per_s),
-              .link_total_bytes_per_s = std::max(most.link_total_bytes_per_s, stage.share.link_total_bytes_per_s)};
+      most = larger_share(most, stage.share);
     }
   return shares;
 }

@@ -37,9 +37,7 @@ using Clock = std::chrono::steady_clock;
 
 // How often the source is polled while it has no plan, or no camera that delivers.
 constexpr std::chrono::milliseconds kLook{500};
-// The shares of a plan that has just gone may be free a little later.
-constexpr int kRoomTries = 8;
-constexpr std::chrono::milliseconds kRoomDelay{100}, kRoomDelayMax{500};
+constexpr std::chrono::milliseconds kSecondTaskPoll{100};
 constexpr std::chrono::seconds kSecondTaskWait{5};
 // One missing stage is installed again by the client. When that helps nothing, a node lacks the segment itself.
 constexpr int kPlansMissingMax = 3;
@@ -83,11 +81,6 @@ bool reads_camera_alike(const wire::StartStream& next, const wire::StartStream& 
 // the decoder of its predecessors.
 bool takes_frames_of(const wire::StartStream& next, const wire::StartStream& present) {
   return (next.takes_pixels || !present.takes_pixels) && !is_video(codec_of(next)) && !is_video(codec_of(present));
-}
-
-bool keeps_session(const StreamPlans& present, const StreamStore::Stream& next, const StreamPlace& place) {
-  const auto cluster = cluster_of(place.node, place.address, next.request.parts);
-  return present.first && cluster && present.first->has_session_for(*cluster, session_owner(next));
 }
 
 // `publisher` may be null.
@@ -161,7 +154,7 @@ class CameraStream::Routes final : public Executor {
     std::unique_lock lock(stream_.mutex_);
     timed.timeout = std::chrono::microseconds(stream_.now_->request.patience_us);
     // A replaced client must end with its last request: the next plan may need its shares.
-    std::shared_ptr<Executor> plan = pinned_ ? std::move(pinned_) : stream_.plans_.executor();
+    std::shared_ptr<Executor> plan = pinned_ ? std::move(pinned_) : stream_.plans_;
     const std::shared_ptr<SourceGates> gates = stream_.gates_;
     const std::shared_ptr<StreamBudget> budget = stream_.budget_;
     // A piece of video cannot be repeated without its predecessors.
@@ -171,7 +164,7 @@ class CameraStream::Routes final : public Executor {
     const auto next_plan = [&stream = stream_](const Error& error) {
       stream.note_retry(error);
       const std::lock_guard guard(stream.mutex_);
-      return stream.plans_.executor();
+      return stream.plans_;
     };
     if (waits) plan = waiting_out_outages(std::move(plan), next_plan, stream_.stop_);
     if (budget) plan = budget->watch(std::move(plan));
@@ -195,7 +188,7 @@ class CameraStream::Current final : public Source, public Executor {
     // The two streams of a task start in any order.
     if (hosted_->crops && requests_ == 0 && Clock::now() < hosted_->since + kSecondTaskWait && !hosted_->crops->model_at(0, {})) {
       executor_.reset();
-      return {.again = Clock::now() + kRoomDelay};
+      return {.again = Clock::now() + kSecondTaskPoll};
     }
     Poll polled = source_->poll(stop);
     // A later request may name another camera.
@@ -234,7 +227,7 @@ class CameraStream::Current final : public Source, public Executor {
     const StreamProgram& program = hosted_->program;
     if (program.task.takes_crops()) return;
     const bool wanted_images = std::exchange(wants_images_, needs_images(now_->request, stream_.publisher_.get(), program.task));
-    executor_ = stream_.plans_.executor();
+    executor_ = stream_.plans_;
     const std::uint64_t interval_us = std::exchange(interval_us_, stream_.interval_us_);
     if (hosted_ == was_hosted && camera_ == stream_.camera_ && wanted_images == wants_images_ && interval_us == interval_us_)
       return;
@@ -413,55 +406,12 @@ void CameraStream::resume() {
 }
 
 Status CameraStream::change(const Begun& next, Start start) {
-  const Begun previous = now_;
   Status done = try_change(next, start);
-  if (lacks_room(done, *next)) {
-    // Otherwise the next plan without its shares is the better one to stay on.
-    const bool previous_works = !plans_.is_on_fallback();
-    done = hand_over(next);
-    if (!done && now_ != previous && previous_works) (void)hand_over(previous);
-  }
   const std::lock_guard lock(mutex_);
   was_refused_ = !done && (was_refused_ || is_share_refused(done.error()));
   // What goes on as before has no trouble.
-  if (!done && !plans_.first) trouble_ = done.error();
+  if (!done && !plans_) trouble_ = done.error();
   return done;
-}
-
-bool CameraStream::lacks_room(const Status& changed, const StreamStore::Stream& next) const {
-  if (changed || !lacks_capacity(changed.error()) || !plans_.first) return false;
-  if (const auto program = StreamProgram::read(next.request, next.inputs); plans_.tiles || (program && program->task.tiles))
-    return true;
-  // Giving up the present plan frees nothing on a node that it does not use.
-  for (const wire::StartStream::Part& part : next.request.parts) {
-    if (part.way.empty() || !failed_among(changed.error(), std::span(&part.way.back().node, 1))) continue;
-    const auto is_there = [&](const auto& present) {
-      return !present.way.empty() && present.way.back().node == part.way.back().node;
-    };
-    if (std::ranges::none_of(now_->request.parts, is_there) && std::ranges::none_of(now_->request.fallback_parts, is_there))
-      return false;
-  }
-  // Within one session the client makes room itself.
-  return !keeps_session(plans_, next, place_);
-}
-
-Status CameraStream::hand_over(const Begun& next) {
-  const auto unreserved = std::make_shared<StreamStore::Stream>(StreamStore::Stream{next->request, next->inputs, next->owner});
-  unreserved->request.parts = without_shares(next->request.parts);
-  if (Status changed = try_change(unreserved, Start::kFirstPlan); !changed) {
-    // Giving up the present plan would not make a node reachable.
-    if (changed.error().code != ErrorCode::kOverloaded) return changed;
-    // Memory or connections are lacking too. No frames are taken meanwhile.
-    Plans released;
-    const std::lock_guard lock(mutex_);
-    std::swap(released, plans_);
-  }
-  Backoff backoff(kRoomDelay, kRoomDelayMax);
-  for (int tries = 0;; ++tries) {
-    Status done = try_change(next, Start::kFirstPlan);
-    if (done || done.error().code != ErrorCode::kOverloaded || tries == kRoomTries) return done;
-    if (stop_.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "[streams] the stream is ending"};
-  }
 }
 
 Status CameraStream::try_change(const Begun& next, Start start) {
@@ -478,6 +428,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     // Whoever has lost sight of it asks for the same again.
     const bool is_same = request == now_->request && next->inputs == now_->inputs && next->owner == now_->owner;
     if (has_usable_plans() && !lacks_segment() && is_same && !was_refused_) return {};
+    if (plans_missing_ > 0) routes_.mark_lost();
     // A file that is read in full has no rate of its own, and would begin again.
     const bool keeps_rate = interval_us == interval_us_ || (camera_ && camera_->is_lossless());
     if (request.camera == now_->request.camera && keeps_rate && request.every_frame == now_->request.every_frame &&
@@ -503,8 +454,8 @@ Status CameraStream::try_change(const Begun& next, Start start) {
                               camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
   }
   if (terms) set_drop_rule(*terms, request, camera.get(), task);
-  const Plans::Caller caller{place_.transport, place_.node, place_.address, session_owner(*next),
-                             wire::account_named(place_.node + id_.hex())};
+  const StreamCaller caller{place_.transport, place_.node, place_.address, session_owner(*next),
+                            wire::account_named(place_.node + id_.hex())};
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
   wire::StartStream allowed = request;
   std::shared_ptr<StreamBudget> budget;
@@ -512,12 +463,19 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     TIDELINE_TRY(budget, hosted->program.keep_budget(budget_, *wanted_budget, request, caller, stop_));
     budget->restrict_plans(allowed, *terms, place_.workers);
   }
-  Plans present = plans_;
-  // Such frames end on the routes that they were taken for.
-  if ((hosted != hosted_ || !takes_frames_of(request, now_->request)) && !keeps_session(plans_, *next, place_))
-    present.routes.reset();
+  // No frames are taken meanwhile.
+  const auto release_plans = [this] {
+    std::shared_ptr<Executor> released;
+    const std::lock_guard lock(mutex_);
+    released.swap(plans_);
+  };
+  StreamRoutes::Change routes{.terms = terms,
+                              .open = hosted->program.opener(allowed, caller),
+                              .takes_frames = hosted == hosted_ && takes_frames_of(request, now_->request),
+                              .takes_any = start == Start::kAnyPlan,
+                              .on_vacant = release_plans};
   // After the swap it holds the previous plans, whose end must not happen under the lock.
-  TIDELINE_TRY(Plans plans, hosted->program.install(present, allowed, caller, terms, start, stop_));
+  TIDELINE_TRY(std::shared_ptr<Executor> plans, routes_.follow(allowed, caller, std::move(routes), stop_));
   if (publisher) place_.sinks.expect(*publisher, hosted->windows ? &hosted->windows->feed() : nullptr);
   std::unique_lock lock(mutex_);
   publisher_ = std::move(publisher);
@@ -533,7 +491,6 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   trouble_.reset();
   plans_missing_ = 0;
   lock.unlock();
-  if (plans.first && plans.first != plans_.first) plans.first->release_shares(plans.routes != plans_.routes);
   return task.takes_crops() ? take_crops() : Status();
 }
 
@@ -647,10 +604,10 @@ void CameraStream::store(Completion& done) {
 }
 
 bool CameraStream::lacks_segment() const {
-  return plans_missing_ >= kPlansMissingMax || plans_.lacks_segment() || (hosted_ && hosted_->is_stale());
+  return plans_missing_ >= kPlansMissingMax || routes_.lacks_segment() || (hosted_ && hosted_->is_stale());
 }
 
-bool CameraStream::has_usable_plans() const { return plans_.first && !(budget_ && budget_->has_withdrawn(*terms_)); }
+bool CameraStream::has_usable_plans() const { return plans_ && !(budget_ && budget_->has_withdrawn(*terms_)); }
 
 CameraStream::State CameraStream::state() const {
   const std::lock_guard lock(mutex_);
@@ -672,8 +629,8 @@ CameraStream::State CameraStream::state() const {
     state.camera.trouble = fmt::format("its {} wait: {}", camera_ ? "frames" : "windows", outage_->message);
   }
   state.lacks_plan = lacks_segment() || (trouble_ && trouble_->code == ErrorCode::kNotFound);
-  state.is_on_fallback = plans_.is_on_fallback();
-  state.lacks_fallback = plans_.lacks_fallback();
+  state.is_on_fallback = routes_.is_on_fallback();
+  state.lacks_fallback = routes_.lacks_fallback();
   if (trouble_) state.camera.trouble = trouble_->message;
   return state;
 }

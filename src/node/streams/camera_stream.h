@@ -21,7 +21,7 @@
 #include "node/streams/node_sinks.h"
 #include "node/streams/stream_store.h"
 #include "runtime/camera/camera.h"
-#include "runtime/deploy/stream_plans.h"
+#include "runtime/deploy/stream_routes.h"
 #include "runtime/gating/source_gates.h"
 #include "runtime/pipeline/live_source.h"
 #include "runtime/pipeline/pipeline.h"
@@ -83,8 +83,8 @@ class CameraStream {
   class Current;
   class Routes;
   using Begun = std::shared_ptr<const StreamStore::Stream>;
-  using Plans = StreamPlans;
-  using Start = StreamPlans::Start;
+  // What must be installed for a change to succeed.
+  enum class Start : std::uint8_t { kFirstPlan, kAnyPlan };
   // What outlasts a change of the plan.
   struct Hosted {
     StreamProgram program = {};  // without its terms for the dispatcher and its budget
@@ -99,10 +99,6 @@ class CameraStream {
   // With change_mutex_:
   Status change(const Begun& next, Start start);
   Status try_change(const Begun& next, Start start);
-  // Whether the present plan may hold the shares that the requested one was refused.
-  bool lacks_room(const Status& changed, const StreamStore::Stream& next) const;
-  // Make before break for that case: `next` runs without shares until the present plan has released its own.
-  Status hand_over(const Begun& next);
   Result<std::shared_ptr<const Hosted>> host(const StreamStore::Stream& next, StreamProgram program, double rate_hz) const;
   // Has the crops of the first task sent here.
   Status take_crops();
@@ -127,11 +123,12 @@ class CameraStream {
   CancelToken stop_;         // nothing new
   CancelToken give_up_;      // nor what is in flight
   std::mutex change_mutex_;  // held while a plan is installed
+  StreamRoutes routes_;
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   Begun now_;
-  std::uint64_t interval_us_ = 0;  // between the frames that are taken; the plan may guarantee fewer
-  Plans plans_;
+  std::uint64_t interval_us_ = 0;    // between the frames that are taken; the plan may guarantee fewer
+  std::shared_ptr<Executor> plans_;  // null: none is installed
   std::shared_ptr<const Hosted> hosted_;
   std::shared_ptr<camera::FrameReader> camera_;
   std::shared_ptr<SourceGates> gates_;            // null: there are none

@@ -382,7 +382,7 @@ TEST_F(StreamsTest, WaitingFramesMoveToAPlanOverOtherNodes) {
   EXPECT_EQ(failures_, 0U);
 }
 
-TEST_F(StreamsTest, APlanThatGetsNoSharesStaysIfThePreviousOneIsDown) {
+TEST_F(StreamsTest, ARefusedPlanLeavesTheFallbackRunning) {
   shares_["gateway"].compute_ppm = 100'000;
   fallback_ = all_on("camera");
   ASSERT_TRUE(begin(plan()));
@@ -395,6 +395,10 @@ TEST_F(StreamsTest, APlanThatGetsNoSharesStaysIfThePreviousOneIsDown) {
   ASSERT_EQ(begin(all_on("gateway")).error().code, ErrorCode::kOverloaded);
   const auto is_wanted = [] { return true; };
   EXPECT_EQ(streams_->read({.streams = {{id_, run_, done_}}}, is_wanted, "").news.streams.at(0).trouble, "");
+  expect_answers(10);
+  EXPECT_EQ(last_node_, "camera");
+  other.yield_shares({});
+  ASSERT_TRUE(begin(all_on("gateway")));
   EXPECT_TRUE(results_come_from("gateway"));
   EXPECT_EQ(failures_, 0U);
 }

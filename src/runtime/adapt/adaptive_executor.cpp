@@ -121,8 +121,7 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
   if (first) {
     add_route(state.adopt(options_.first), options_.first, std::move(*first));
   } else {
-    state.retries[options_.first] = {.failures = 1, .failed_at = Millis(AdaptClock::now() - began_)};
-    state.lost = {{.plan = options_.first}, first.error().message};
+    state.note_refusal(options_.first, first.error().message, AdaptClock::now() - began_);
   }
   if (!pool_.post([this, state] { control(state); })) return no_thread();
   Lock lock(mutex_);

@@ -11,7 +11,7 @@
 namespace tideline::adapt {
 namespace {
 
-using Installation = ControlState::Installation;
+using Installation = dispatch::RouteSet::Session;
 using Resource = ControlState::Resource;
 
 // Conditions that differ by less are not planned again.
@@ -78,6 +78,8 @@ class Step {
     observe(seen);
     replan(seen.has_new_demand || has_tried_);
     abort_unusable();
+    state_.routes.set_schedule(has_usable() ? dispatch::RetrySchedule{intervals(kRetry), intervals(kHoldMax), intervals(kMemory)}
+                                            : dispatch::RetrySchedule{kUrgentRetry, kUrgentRetryMax, intervals(kMemory)});
     fail_over();
     follow_candidate();
     switch_to_candidate();
@@ -100,21 +102,22 @@ class Step {
   }
 
   void publish(const Installation& ready) {
-    decision_.routes.push_back(ready.id);
-    const std::optional<Outlook>& known = outlook(ready.plan);
+    decision_.routes.push_back(ready.key);
+    const std::optional<Outlook>& known = outlook(ready.route.plan);
     // An active plan that has become slow is accepted as it is only while no other is better.
-    const bool is_superseded = ready.id == state_.active && state_.candidate;
-    if (known) decision_.facts[ready.id] = {known->links, is_superseded ? Millis(0) : known->latency};
+    const bool is_superseded = ready.key == state_.active && state_.candidate;
+    if (known) decision_.facts[ready.key] = {known->links, is_superseded ? Millis(0) : known->latency};
   }
 
-  Installation* by_id(std::optional<InstallId> id) {
-    const auto found = std::ranges::find_if(state_.installations, [&](const Installation& one) { return one.id == id; });
-    return found == state_.installations.end() ? nullptr : &*found;
+  const Installation* by_id(std::optional<InstallId> id) {
+    const auto found = std::ranges::find_if(state_.routes.sessions(), [&](const Installation& one) { return one.key == id; });
+    return found == state_.routes.sessions().end() ? nullptr : &*found;
   }
 
-  Installation* by_plan(std::optional<PlanId> plan) {
-    const auto found = std::ranges::find_if(state_.installations, [&](const Installation& one) { return one.plan == plan; });
-    return found == state_.installations.end() ? nullptr : &*found;
+  const Installation* by_plan(std::optional<PlanId> plan) {
+    const auto found =
+        std::ranges::find_if(state_.routes.sessions(), [&](const Installation& one) { return one.route.plan == plan; });
+    return found == state_.routes.sessions().end() ? nullptr : &*found;
   }
 
   std::string with_conditions(const std::string& why) const {
@@ -142,11 +145,11 @@ class Step {
       link.probe_at = now_ + std::clamp(rest, intervals(kProbePeriod), intervals(1));
     }
     for (const InstallId id : seen.ready) {
-      Installation* const done = by_id(id);
-      if (done == nullptr) continue;
-      done->is_ready = true;
-      has_tried_ = has_tried_ || done->trial_since;
-      if (done->trial_since) done->tried_at = *std::exchange(done->trial_since, std::nullopt);
+      state_.routes.finish(id, {}, now_);
+      const auto trial = state_.trials.find(id);
+      if (trial == state_.trials.end() || !trial->second.since) continue;
+      has_tried_ = true;
+      trial->second = {.passed_at = *trial->second.since};
     }
     for (const Observation::Failure& failure : seen.failures) note_failure(failure);
   }
@@ -178,24 +181,21 @@ class Step {
   void note_failure(const Observation::Failure& failure) {
     const Installation* const failed = by_id(failure.installation);
     if (failed == nullptr) return;
-    ControlState::Retry& retry = state_.retries[failed->plan];
-    if (now_ - retry.failed_at > intervals(kMemory)) retry.failures = 0;
-    ++retry.failures;
-    retry.failed_at = now_;
+    state_.routes.fail(failed->key, now_);
     // Probes find out which part has failed.
-    if (const auto used = planner_.outlook(failed->plan, state_.estimator.conditions()))
+    if (const auto used = planner_.outlook(failed->route.plan, state_.estimator.conditions()))
       for (const std::uint32_t link : used->links) state_.links[link].probe_at = state_.links[link].probed_at = kNever;
-    remove(*failed, Action::Kind::kAbort, failure.why);
+    remove(failed->key, failed->route.plan, Action::Kind::kAbort, failure.why);
   }
 
-  // By value: the installation is erased.
-  void remove(Installation gone, Action::Kind how, const std::string& why) {
-    decision_.actions.push_back({.kind = how, .installation = gone.id, .plan = gone.plan, .why = why});
-    if (state_.active == gone.id) {
+  void remove(InstallId id, PlanId plan, Action::Kind how, const std::string& why) {
+    decision_.actions.push_back({.kind = how, .installation = id, .plan = plan, .why = why});
+    if (state_.active == id) {
       state_.active.reset();
-      state_.lost = {gone, why};
+      state_.lost = {id, plan, why};
     }
-    std::erase_if(state_.installations, [&](const Installation& one) { return one.id == gone.id; });
+    state_.routes.remove(id);
+    state_.trials.erase(id);
   }
 
   Conditions conditions_now() const {
@@ -242,7 +242,7 @@ class Step {
         recovered.nodes[slow[count]].slowdown = 1;
       const std::vector<PlanId> then = planner_.propose(recovered);
       if (then.empty()) return;
-      const auto present = planner_.outlook(active != nullptr ? active->plan : state_.proposed.front(), recovered);
+      const auto present = planner_.outlook(active != nullptr ? active->route.plan : state_.proposed.front(), recovered);
       const auto better = planner_.outlook(then.front(), recovered);
       if (present && better && gain(*present, *better) >= kGainMin) state_.recovery = then.front();
     }
@@ -251,38 +251,39 @@ class Step {
   // The active one first, then by outlook; those that are believed unusable last.
   std::vector<const Installation*> ready_by_preference() {
     std::vector<const Installation*> ready;
-    for (const Installation& one : state_.installations)
-      if (one.is_ready) ready.push_back(&one);
+    for (const Installation& one : state_.routes.sessions())
+      if (one.is_ready()) ready.push_back(&one);
     const auto rank = [&](const Installation* one) {
-      const std::optional<Outlook>& known = outlook(one->plan);
-      return std::tuple(one->id != state_.active, !known, known ? known->shortfall : 0, known ? known->cost : 0, one->id);
+      const std::optional<Outlook>& known = outlook(one->route.plan);
+      return std::tuple(one->key != state_.active, !known, known ? known->shortfall : 0, known ? known->cost : 0, one->key);
     };
     std::ranges::sort(ready, {}, rank);
     return ready;
   }
 
   bool has_usable() {
-    return std::ranges::any_of(state_.installations, [&](const Installation& one) { return one.is_ready && outlook(one.plan); });
+    return std::ranges::any_of(state_.routes.sessions(),
+                               [&](const Installation& one) { return one.is_ready() && outlook(one.route.plan); });
   }
 
   // Requests stay on a route that seems down while there is no other: it may only be slow.
   void abort_unusable() {
     const bool has_other = has_usable();
-    for (const Installation& one : std::vector(state_.installations))
-      if (!outlook(one.plan) && (has_other || !one.is_ready))
-        remove(one, Action::Kind::kAbort, with_conditions("its route is down"));
+    for (const Installation& one : std::vector(state_.routes.sessions()))
+      if (!outlook(one.route.plan) && (has_other || !one.is_ready()))
+        remove(one.key, one.route.plan, Action::Kind::kAbort, with_conditions("its route is down"));
   }
 
-  void activate(const Installation& next, const std::optional<Installation>& previous, bool is_fail_over, std::string why) {
-    Action action{.kind = Action::Kind::kSwitch, .installation = next.id, .plan = next.plan, .why = std::move(why)};
+  void activate(const Installation& next, std::optional<ControlState::Lost> previous, bool is_fail_over, std::string why) {
+    Action action{.kind = Action::Kind::kSwitch, .installation = next.key, .plan = next.route.plan, .why = std::move(why)};
     action.is_fail_over = is_fail_over;
     if (previous) {
       action.from = previous->plan;
-      action.from_installation = previous->id;
+      action.from_installation = previous->installation;
       state_.switched_at = now_;
     }
     decision_.actions.push_back(std::move(action));
-    state_.active = next.id;
+    state_.active = next.key;
     state_.steady_since = now_;
     state_.wants_links.reset();
     state_.lost.reset();
@@ -296,14 +297,14 @@ class Step {
     const std::vector<const Installation*> ready = ready_by_preference();
     if (ready.empty()) return;
     if (state_.lost)
-      activate(*ready.front(), state_.lost->installation, true, state_.lost->why);
+      activate(*ready.front(), state_.lost, true, state_.lost->why);
     else
       activate(*ready.front(), std::nullopt, false, with_conditions("the first plan"));
   }
 
   void follow_candidate() {
     const Installation* const active = by_id(state_.active);
-    const std::optional<Outlook> present = active != nullptr ? outlook(active->plan) : std::nullopt;
+    const std::optional<Outlook> present = active != nullptr ? outlook(active->route.plan) : std::nullopt;
     const auto beats = [&](const std::optional<Outlook>& other, std::optional<PlanId> plan) {
       return other && plan && outlook(*plan) && gain(*other, *outlook(*plan)) >= kGainMin;
     };
@@ -320,86 +321,100 @@ class Step {
   }
 
   void switch_to_candidate() {
-    Installation* const next = by_plan(state_.candidate);
-    if (next == nullptr || !next->is_ready || now_ < state_.switched_at + intervals(1)) return;
-    const Installation active = *by_id(state_.active);
-    const Outlook &from = *outlook(active.plan), &to = *outlook(next->plan);
+    const Installation* const next = by_plan(state_.candidate);
+    if (next == nullptr || !next->is_ready() || now_ < state_.switched_at + intervals(1)) return;
+    const Installation& active = *by_id(state_.active);
+    const Outlook &from = *outlook(active.route.plan), &to = *outlook(next->route.plan);
     if (now_ - *state_.candidate_since < intervals(std::max(kConfirmation, kRegret / gain(from, to)))) return;
     // Its nodes may have slowed down or restarted while they were idle.
-    if (next->tried_at < std::max(*state_.candidate_since, state_.switched_at)) return start_trial(*next);
+    if (state_.trials[next->key].passed_at < std::max(*state_.candidate_since, state_.switched_at)) return start_trial(*next);
     // A planner without profiles ranks plans, and predicts nothing.
     const bool has_figures = from.latency > Millis(0) || to.latency > Millis(0);
     const std::string why =
         has_figures ? fmt::format("predicted {} instead of {}", figures(to), figures(from)) : "it is preferred";
-    activate(*next, active, false, with_conditions(why));
+    activate(*next, ControlState::Lost{active.key, active.route.plan, {}}, false, with_conditions(why));
   }
 
-  void start_trial(Installation& installation) {
-    if (installation.trial_since) return;
-    installation.trial_since = now_;
-    decision_.actions.push_back({.kind = Action::Kind::kTrial, .installation = installation.id, .plan = installation.plan});
+  void start_trial(const Installation& installation) {
+    std::optional<Millis>& since = state_.trials[installation.key].since;
+    if (since) return;
+    since = now_;
+    decision_.actions.push_back(
+        {.kind = Action::Kind::kTrial, .installation = installation.key, .plan = installation.route.plan});
   }
 
-  bool may_install(PlanId plan) {
-    const auto retry = state_.retries.find(plan);
-    if (retry == state_.retries.end()) return true;
-    const auto [failures, failed_at] = retry->second;
-    return now_ - failed_at >= (has_usable() ? doubled(intervals(kRetry), failures, intervals(kHoldMax))
-                                             : doubled(kUrgentRetry, failures, kUrgentRetryMax));
-  }
+  bool may_install(PlanId plan) const { return now_ >= state_.routes.retry_at(plan); }
 
   // The best ready installation that survives every link failure which the plan survives.
   const Installation* stand_in(PlanId plan) {
     const Installation* best = nullptr;
     for (const Installation* one : ready_by_preference()) {
-      const std::optional<Outlook>& known = outlook(one->plan);
+      const std::optional<Outlook>& known = outlook(one->route.plan);
       if (known && std::ranges::includes(outlook(plan)->links, known->links) &&
-          (best == nullptr || gain(*outlook(best->plan), *known) > 0))
+          (best == nullptr || gain(*outlook(best->route.plan), *known) > 0))
         best = one;
     }
     return best;
   }
 
-  void want(PlanId plan, std::string_view role, std::set<PlanId>& wanted) {
+  struct Wanted {
+    std::vector<dispatch::WantedRoute> routes;
+    std::map<PlanId, std::string> added;  // and why
+
+    void insert(PlanId key) {
+      if (std::ranges::count(routes, key, &dispatch::WantedRoute::plan) == 0) routes.push_back({.plan = key});
+    }
+  };
+
+  void want(PlanId plan, std::string_view role, Wanted& wanted) {
+    if (by_plan(plan) == nullptr) {
+      if (!outlook(plan) || !may_install(plan) || state_.routes.sessions().size() + wanted.added.size() >= kInstallationsMax)
+        return;
+      wanted.added.emplace(plan, with_conditions(fmt::format("{}, predicted {}", role, figures(*outlook(plan)))));
+    }
     wanted.insert(plan);
-    if (by_plan(plan) != nullptr || !outlook(plan) || !may_install(plan) || state_.installations.size() >= kInstallationsMax)
-      return;
-    state_.installations.push_back({.id = ++state_.last_id, .plan = plan});
-    decision_.actions.push_back({.kind = Action::Kind::kInstall,
-                                 .installation = state_.last_id,
-                                 .plan = plan,
-                                 .why = with_conditions(fmt::format("{}, predicted {}", role, figures(*outlook(plan))))});
+  }
+
+  void follow(Wanted wanted) {
+    std::set<InstallId> ready;
+    for (const Installation* one : ready_by_preference()) ready.insert(one->key);
+    state_.routes.want(std::move(wanted.routes));
+    for (const dispatch::RouteAction& action : state_.routes.step(now_)) {
+      if (action.kind == dispatch::RouteAction::Kind::kInstall)
+        decision_.actions.push_back({.installation = action.session, .plan = action.plan, .why = wanted.added.at(action.plan)});
+      if (action.kind == dispatch::RouteAction::Kind::kRetire)
+        remove(action.session, action.plan, ready.contains(action.session) ? Action::Kind::kDrain : Action::Kind::kAbort,
+               "no longer needed");
+    }
   }
 
   // Make before break: a standby goes only when its replacement is ready.
   void reconcile_installations() {
-    std::set<PlanId> wanted;
-    if (const Installation* active = by_id(state_.active)) wanted.insert(active->plan);
+    Wanted wanted;
+    if (const Installation* active = by_id(state_.active)) wanted.insert(active->route.plan);
     if (state_.candidate) want(*state_.candidate, "better than the active plan", wanted);
     if (state_.recovery) want(*state_.recovery, "to detect the recovery of a slow node", wanted);
     // A planner that has found nothing gives no reason to drop a standby.
-    for (const Installation& one : state_.installations)
-      if (state_.proposed.empty() && outlook(one.plan)) wanted.insert(one.plan);
+    for (const Installation& one : state_.routes.sessions())
+      if (state_.proposed.empty() && outlook(one.route.plan)) wanted.insert(one.route.plan);
     for (const PlanId plan : state_.proposed) {
       if (!outlook(plan)) continue;
       const Installation* const other = state_.settings.keeps_all ? nullptr : stand_in(plan);
-      if (other != nullptr) wanted.insert(other->plan);
-      if (other == nullptr || gain(*outlook(other->plan), *outlook(plan)) >= kStandbyGain)
+      if (other != nullptr) wanted.insert(other->route.plan);
+      if (other == nullptr || gain(*outlook(other->route.plan), *outlook(plan)) >= kStandbyGain)
         want(plan, state_.active ? "standby" : "no plan is active", wanted);
     }
-    for (const Installation& one : std::vector(state_.installations))
-      if (!wanted.contains(one.plan)) remove(one, one.is_ready ? Action::Kind::kDrain : Action::Kind::kAbort, "no longer needed");
-    std::erase_if(state_.retries, [&](const auto& retry) { return now_ - retry.second.failed_at > intervals(kMemory); });
+    follow(std::move(wanted));
   }
 
   // Nothing else measures a node that the active plan avoids.
   void try_recovery() {
-    Installation* const plan = by_plan(state_.recovery);
-    if (plan == nullptr || !plan->is_ready || plan->id == state_.active || !outlook(plan->plan)) return;
+    const Installation* const plan = by_plan(state_.recovery);
+    if (plan == nullptr || !plan->is_ready() || plan->key == state_.active || !outlook(plan->route.plan)) return;
     const Millis period =
-        std::max(std::clamp(kRestFactor * outlook(plan->plan)->latency, intervals(kTrialPeriod), intervals(kHoldMax)),
+        std::max(std::clamp(kRestFactor * outlook(plan->route.plan)->latency, intervals(kTrialPeriod), intervals(kHoldMax)),
                  std::min(back_off(), kTrialBackOffMax));
-    if (now_ - plan->tried_at < period) return;
+    if (now_ - state_.trials[plan->key].passed_at < period) return;
     for (std::size_t i = 0; i < state_.nodes.size(); ++i)
       if (state_.conditions.nodes[i].slowdown > kSlow && now_ - state_.nodes[i].sampled_at >= period) return start_trial(*plan);
   }
@@ -414,7 +429,7 @@ class Step {
       recovered.links[i].rtt = std::min(state_.cluster.links[i].rtt, recovered.links[i].rtt);
     }
     const std::vector<PlanId> then = planner_.propose(recovered);
-    return then.empty() || then.front() != active->plan;
+    return then.empty() || then.front() != active->route.plan;
   }
 
   // Whether any speed of the links that the active plan avoids, and of the nodes behind them, would make another plan better.
@@ -432,7 +447,7 @@ class Step {
       slowdown = std::min(1.0, slowdown);
     }
     const std::vector<PlanId> then = planner_.propose(ideal);
-    return state_.wants_links.emplace(then.empty() || then.front() != active->plan);
+    return state_.wants_links.emplace(then.empty() || then.front() != active->route.plan);
   }
 
   // The least times between two probes of a link, and between two measurements.
@@ -451,7 +466,7 @@ class Step {
 
   void probe() {
     const Installation* const active = by_id(state_.active);
-    const Outlook in_use = active != nullptr ? outlook(active->plan).value_or(Outlook()) : Outlook();
+    const Outlook in_use = active != nullptr ? outlook(active->route.plan).value_or(Outlook()) : Outlook();
     std::vector<std::uint32_t> due;
     for (std::uint32_t i = 0; i < state_.links.size(); ++i)
       if (const Resource& link = state_.links[i];
@@ -508,14 +523,23 @@ ControlState::ControlState(Cluster site, const ControlSettings& chosen)
       conditions(estimator.conditions()) {}
 
 InstallId ControlState::adopt(PlanId plan) {
-  installations.push_back({.id = ++last_id, .plan = plan, .is_ready = true});
-  active = last_id;
-  return last_id;
+  routes.want({{.plan = plan}});
+  active = routes.step(Millis(0)).back().session;
+  routes.finish(*active, {}, Millis(0));
+  return *active;
+}
+
+void ControlState::note_refusal(PlanId plan, std::string why, Millis now) {
+  const InstallId refused = adopt(plan);
+  routes.fail(refused, now);
+  routes.remove(refused);
+  active.reset();
+  lost = {0, plan, std::move(why)};
 }
 
 bool ControlState::is_settled() const {
   return planned_for && (!settings.probes || std::ranges::all_of(links, &Resource::is_probed)) &&
-         std::ranges::all_of(installations, &Installation::is_ready);
+         std::ranges::all_of(routes.sessions(), &Installation::is_ready);
 }
 
 Decision step(ControlState state, const Observation& seen, Replanner& planner) {

@@ -18,11 +18,12 @@
 #include "planning/cluster/cluster.h"
 #include "runtime/adapt/conditions.h"
 #include "runtime/adapt/replanner.h"
+#include "runtime/dispatch/route_set.h"
 
 namespace tideline::adapt {
 
 // One installation of a plan on the nodes. A plan that has failed is installed again under a new id.
-using InstallId = std::uint64_t;
+using InstallId = dispatch::SessionKey;
 
 inline constexpr Millis kNever{-std::numeric_limits<double>::infinity()};
 inline constexpr Millis kSwitchIntervalDefault{5000};
@@ -88,12 +89,9 @@ struct Action {
 };
 
 struct ControlState {
-  struct Installation {
-    InstallId id = 0;
-    PlanId plan = 0;
-    bool is_ready = false;
-    std::optional<Millis> trial_since = {};
-    Millis tried_at = kNever;  // when its last successful trial began
+  struct Trial {
+    std::optional<Millis> since = {};  // of the one in progress
+    Millis passed_at = kNever;         // when the last successful one began
   };
   // Of a node or a link.
   struct Resource {
@@ -109,19 +107,18 @@ struct ControlState {
     bool is_in_probe = false;
     bool is_probed = false;
   };
-  struct Retry {
-    std::uint32_t failures = 0;
-    Millis failed_at = kNever;
-  };
   // The plan that was active, and why it no longer is.
   struct Lost {
-    Installation installation;
+    InstallId installation = 0;
+    PlanId plan = 0;
     std::string why;
   };
 
   ControlState(Cluster site, const ControlSettings& chosen);
   // Makes a plan active that the caller has installed itself.
   InstallId adopt(PlanId plan);
+  // The caller has failed to install it.
+  void note_refusal(PlanId plan, std::string why, Millis now);
   // Every link has been probed, and no installation is in progress.
   bool is_settled() const;
 
@@ -141,9 +138,8 @@ struct ControlState {
   std::optional<bool> wants_links = {};
   std::optional<Millis> steady_since = {};  // the first step, the last switch, or the last time a link went up or down
 
-  std::vector<Installation> installations = {};
-  std::map<PlanId, Retry> retries = {};
-  InstallId last_id = 0;
+  dispatch::RouteSet routes;
+  std::map<InstallId, Trial> trials = {};
   std::optional<InstallId> active = {};
   std::optional<Lost> lost = {};
   Millis switched_at = kNever;

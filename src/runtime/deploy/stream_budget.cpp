@@ -11,7 +11,7 @@
 
 namespace tideline::streams {
 
-StreamBudget::StreamBudget(const HostedBudget& budget, std::shared_ptr<Executor> exact, const StreamPlans::Caller& caller,
+StreamBudget::StreamBudget(const HostedBudget& budget, std::shared_ptr<Executor> exact, const StreamCaller& caller,
                            std::string task)
     : node_(caller.node),
       owner_(caller.owner),
@@ -20,7 +20,7 @@ StreamBudget::StreamBudget(const HostedBudget& budget, std::shared_ptr<Executor>
       check_(std::make_shared<LossCheck>(budget.rules, std::move(exact))),
       follower_(check_->make_follower()) {}
 
-bool StreamBudget::can_serve(const HostedBudget& budget, const StreamPlans::Caller& caller) const {
+bool StreamBudget::can_serve(const HostedBudget& budget, const StreamCaller& caller) const {
   return budget.rules == check_->rules() && budget.exact == exact_ && caller.owner == owner_;
 }
 

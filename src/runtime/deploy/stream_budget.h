@@ -11,7 +11,7 @@
 
 #include "core/base/mutex.h"
 #include "runtime/deploy/loss_check.h"
-#include "runtime/deploy/stream_plans.h"
+#include "runtime/deploy/stream_routes.h"
 #include "runtime/events/hosted_budget.h"
 
 namespace tideline::streams {
@@ -19,10 +19,10 @@ namespace tideline::streams {
 class StreamBudget {
  public:
   // `exact` runs budget.exact, which `caller` has installed.
-  StreamBudget(const HostedBudget& budget, std::shared_ptr<Executor> exact, const StreamPlans::Caller& caller, std::string task);
+  StreamBudget(const HostedBudget& budget, std::shared_ptr<Executor> exact, const StreamCaller& caller, std::string task);
 
   // Whether the two differ at most in their orders.
-  bool can_serve(const HostedBudget& budget, const StreamPlans::Caller& caller) const;
+  bool can_serve(const HostedBudget& budget, const StreamCaller& caller) const;
   void set_orders(CheckOrders orders);
 
   // LossCheck::watch(). The following goes on from one plan to the next.

@@ -16,13 +16,20 @@
 namespace tideline::streams {
 namespace {
 
+using Opened = Result<std::shared_ptr<Executor>>;
+
+template <typename Pointer>
+Opened as_executor(Result<Pointer> opened) {
+  TIDELINE_TRY(std::shared_ptr<Executor> executor, std::move(opened));
+  return executor;
+}
+
 // In a session and an account of its own: the task's reservation has no room for it.
-Result<StreamPlans> install_locally(const wire::StartStream& plan, const StreamPlans::Caller& caller, const CancelToken& cancel) {
+Opened install_locally(const wire::StartStream& plan, const StreamCaller& caller, const CancelToken& cancel) {
   if (plan.parts.size() != 1 || plan.parts.front().program.stages.empty() || !plan.fallback_parts.empty() ||
       !plan.endings.empty())
     return Error{ErrorCode::kInvalidArgument, "[streams] this part of the task must run on the camera's node, without exits"};
-  return StreamPlans().successors(plan, {caller.transport, caller.node, caller.address, caller.owner}, std::nullopt,
-                                  StreamPlans::Start::kFirstPlan, cancel);
+  return install_plan(plan, {caller.transport, caller.node, caller.address, caller.owner}, cancel);
 }
 
 std::vector<TensorSpec> named_inputs(const wire::StartStream& plan) {
@@ -31,12 +38,13 @@ std::vector<TensorSpec> named_inputs(const wire::StartStream& plan) {
   return inputs;
 }
 
-Result<StreamPlans> install_private(const HostedPrivate& hosted, const wire::StartStream& request,
-                                    const StreamPlans::Caller& caller, const CancelToken& cancel) {
-  TIDELINE_TRY(StreamPlans plans, install_locally(request, caller, cancel));
+Opened install_private(const HostedPrivate& hosted, const wire::StartStream& request, const StreamCaller& caller,
+                       const CancelToken& cancel) {
+  // This plan computes nothing. Its installation checks the request.
+  TIDELINE_CHECK_OK(install_locally(request, caller, cancel));
   const auto install_part = [&](const wire::StartStream& plan) -> Result<PrivateExecutor::ClearPart> {
-    TIDELINE_TRY(const StreamPlans own, install_locally(plan, caller, cancel));
-    return PrivateExecutor::ClearPart{.plan = own.executor(), .inputs = named_inputs(plan)};
+    TIDELINE_TRY(const auto own, install_locally(plan, caller, cancel));
+    return PrivateExecutor::ClearPart{.plan = own, .inputs = named_inputs(plan)};
   };
   PrivateExecutor::Ends ends{.inputs = named_inputs(request), .outputs = request.outputs};
   for (const wire::StartStream& plan : hosted.before) {
@@ -50,9 +58,25 @@ Result<StreamPlans> install_private(const HostedPrivate& hosted, const wire::Sta
   run->to_server = run->to_dealer = &caller.transport;
   run->owner = caller.owner;
   const std::chrono::milliseconds timeout(std::min<std::uint64_t>(request.patience_us / 1000, wire::kPrivateTimeoutMsMax));
-  TIDELINE_TRY(plans.two_party,
-               PrivateExecutor::open(std::move(ends), run, std::max<Nanos>(timeout, limits::kConnectTimeout), cancel));
-  return plans;
+  return as_executor(PrivateExecutor::open(std::move(ends), run, std::max<Nanos>(timeout, limits::kConnectTimeout), cancel));
+}
+
+Opened install_tiles(const StreamProgram& program, const wire::StartStream& request, const StreamCaller& caller,
+                     const CancelToken& cancel) {
+  const auto& tiles = *program.task.tiles;
+  wire::StartStream before = request;
+  before.outputs = {tiles.input};
+  TIDELINE_TRY(auto first_blocks, install_locally(before, caller, cancel));
+  const TileHost host{.transport = caller.transport,
+                      .node = caller.node,
+                      .address = caller.address,
+                      .owner = caller.owner,
+                      .before = std::move(first_blocks),
+                      .input_count = program.inputs.values->size(),
+                      .outputs = request.outputs};
+  if (tiles.strips) return as_executor(StripExecutor::open(host, tiles, cancel));
+  if (tiles.has_only_layers()) return as_executor(NeuronExecutor::open(host, tiles, cancel));
+  return as_executor(TileExecutor::open(host, tiles, cancel));
 }
 
 }  // namespace
@@ -78,8 +102,7 @@ Result<StreamProgram> StreamProgram::read(const wire::StartStream& request, std:
   return StreamProgram{task, {.values = share_inputs(std::move(values)), .position = position, .signal = task.signal}};
 }
 
-Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::StartStream& request,
-                                                               const StreamPlans::Caller& caller,
+Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::StartStream& request, const StreamCaller& caller,
                                                                const CancelToken& cancel) const {
   if (task.silence) return make_silence_gate(inputs, *task.silence);
   std::vector<std::shared_ptr<Executor>> scorers;
@@ -91,49 +114,29 @@ Result<std::shared_ptr<SourceGates>> StreamProgram::make_gates(const wire::Start
       if (error.code == ErrorCode::kUnsupported) error.reason = ErrorReason::kFilterRefused;
       return error;
     }
-    scorers.push_back(plans->executor());
+    scorers.push_back(*plans);
   }
   return make_source_gates(request, task.filters, scorers);
 }
 
 Result<std::shared_ptr<StreamBudget>> StreamProgram::keep_budget(std::shared_ptr<StreamBudget> present,
                                                                  const HostedBudget& budget, const wire::StartStream& request,
-                                                                 const StreamPlans::Caller& caller,
-                                                                 const CancelToken& cancel) const {
+                                                                 const StreamCaller& caller, const CancelToken& cancel) const {
   if (budget.rules.signature.image_input != inputs.position || budget.exact.outputs.size() != request.outputs.size() ||
       !request.endings.empty())
     return Error{ErrorCode::kInvalidArgument, "[streams] the task's accuracy budget does not match its inputs and outputs"};
   if (!present || !present->can_serve(budget, caller)) {
-    TIDELINE_TRY(const StreamPlans exact, install_locally(budget.exact, caller, cancel));
-    present = std::make_shared<StreamBudget>(budget, exact.executor(), caller, request.task);
+    TIDELINE_TRY(const auto exact, install_locally(budget.exact, caller, cancel));
+    present = std::make_shared<StreamBudget>(budget, exact, caller, request.task);
   }
   present->set_orders(budget.orders);
   return present;
 }
 
-Result<StreamPlans> StreamProgram::install(const StreamPlans& present, const wire::StartStream& request,
-                                           const StreamPlans::Caller& caller, const std::optional<HostedDispatch>& terms,
-                                           StreamPlans::Start start, const CancelToken& cancel) const {
-  if (task.two_party) return install_private(*task.two_party, request, caller, cancel);
-  if (!task.tiles) return present.successors(request, caller, terms, start, cancel);
-  wire::StartStream before = request;
-  before.outputs = {task.tiles->input};
-  TIDELINE_TRY(StreamPlans plans, install_locally(before, caller, cancel));
-  const TileHost host{.transport = caller.transport,
-                      .node = caller.node,
-                      .address = caller.address,
-                      .owner = caller.owner,
-                      .before = plans.executor(),
-                      .input_count = inputs.values->size(),
-                      .outputs = request.outputs};
-  if (task.tiles->strips) {
-    TIDELINE_TRY(plans.tiles, StripExecutor::open(host, *task.tiles, cancel));
-  } else if (task.tiles->has_only_layers()) {
-    TIDELINE_TRY(plans.tiles, NeuronExecutor::open(host, *task.tiles, cancel));
-  } else {
-    TIDELINE_TRY(plans.tiles, TileExecutor::open(host, *task.tiles, cancel));
-  }
-  return plans;
+StreamRoutes::Open StreamProgram::opener(const wire::StartStream& request, const StreamCaller& caller) const {
+  if (task.two_party) return std::bind_front(install_private, *task.two_party, request, caller);
+  if (task.tiles) return std::bind_front(install_tiles, *this, request, caller);
+  return {};
 }
 
 std::shared_ptr<Executor> StreamProgram::open_stream(std::shared_ptr<Executor> routes, ThreadPool& pool,

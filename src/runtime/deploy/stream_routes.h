@@ -1,68 +1,67 @@
-// StreamRoutes: a stream's first plan and its fall-back plan as routes of the node's dispatcher. A route that has failed is
-// installed again with a back-off, so the stream needs no coordinator for that. Thread-safe; one follow() at a time.
+// StreamRoutes: makes the order for a RouteKeeper from the first plan and the fall-back plan of a stream. The node installs them
+// as its own caller, and needs no coordinator to restore them. Thread-safe; one follow() at a time.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
-#include "core/base/mutex.h"
-#include "net/health/health_monitor.h"
-#include "runtime/deploy/stream_plan.h"
-#include "runtime/dispatch/dispatch_executor.h"
+#include "runtime/deploy/route_keeper.h"
 #include "runtime/events/hosted_dispatch.h"
 
 namespace tideline::streams {
 
-class StreamRoutes final : public Executor {
+struct StreamCaller {
+  Transport& transport;
+  std::string node;
+  Address address;
+  std::string owner;          // on whose behalf the sessions are opened, as ClusterClient takes it
+  std::uint64_t account = 0;  // as in TaskAccount
+};
+
+// Installs the first plan for as long as the executor lives.
+Result<std::shared_ptr<Executor>> install_plan(const wire::StartStream& request, const StreamCaller& caller,
+                                               const CancelToken& cancel);
+
+// The terms that follow from a request whose coordinator has sent none, as 1.0.0 does. Nothing without a fall-back plan.
+// `workers`: of this node.
+std::optional<HostedDispatch> implied_dispatch(const wire::StartStream& request, const std::string& node, int workers);
+
+class StreamRoutes {
  public:
-  // If it begins without a fall-back plan, it can get none, and a request whose route is down fails at once. `transport` must
-  // outlive it.
-  StreamRoutes(Transport& transport, const std::string& task, bool has_fallback);
-  ~StreamRoutes() override;
-  StreamRoutes(const StreamRoutes&) = delete;
-  StreamRoutes& operator=(const StreamRoutes&) = delete;
+  using Open = std::function<Result<std::shared_ptr<Executor>>(const CancelToken&)>;
+  struct Change {
+    std::optional<HostedDispatch> terms = {};  // REQUIRES: a request with a fall-back plan has them.
+    Open open = {};                            // of tiles or private inference, which replace both plans
+    bool takes_frames = true;                  // Frames that were taken for the present plans can run under the next.
+    bool takes_any = false;                    // these two as in RouteOrder
+    std::function<void()> on_vacant = {};
+  };
 
-  // The caller has tried to install `first`. `fallback` is installed here, unless it is the present one. Fails only if neither
-  // is installed, with the error of `first`. REQUIRES: `fallback` is null unless takes_fallback().
-  Status follow(const HostedDispatch& terms, const std::shared_ptr<StreamPlan>& first,
-                const std::shared_ptr<StreamPlan>& fallback, const CancelToken& cancel);
+  StreamRoutes();
+  // Returns the executor for the frames that are taken from now on. Its pending requests keep it.
+  Result<std::shared_ptr<Executor>> follow(const wire::StartStream& request, const StreamCaller& caller, Change change,
+                                           const CancelToken& cancel);
+  void mark_lost() { keeper_.mark_lost(); }
 
-  // This must outlive the request.
-  Result<std::unique_ptr<Pending>> start(const InferRequest& request) override { return dispatcher_.start(request); }
-
-  bool takes_fallback() const { return takes_fallback_; }
-  // Null: there is none.
-  std::shared_ptr<StreamPlan> fallback() const;
   bool is_on_fallback() const;
   // The fall-back plan could not be installed; that is retried.
   bool lacks_fallback() const;
-  // A plan cannot be installed until its segments are pushed again.
+  // A node needs its segments pushed again.
   bool lacks_segment() const;
 
  private:
-  struct Slot {
-    std::shared_ptr<StreamPlan> plan = nullptr;
-    dispatch::RouteId route = 0;  // 0: it is not installed
-    std::uint64_t revision = 0;   // of the plan, when it got that id
-    CancelToken replaced = {};    // ends an installation, which would keep the plan's shares
-  };
+  dispatch::DispatchOptions dispatch_options(const std::string& log_prefix, bool has_fallback);
 
-  dispatch::DispatchOptions dispatch_options(bool has_fallback);
-  void note_failure(const dispatch::Route& route, const Error& error);
-  Status restore(bool is_first, const CancelToken& stop);
-  void publish() TIDELINE_REQUIRES(mutex_);
-
-  const std::string log_prefix_;
-  const bool takes_fallback_;
+  // Of follow():
+  std::string first_path_;
+  std::uint64_t generation_ = 0;  // Sessions are kept only within one.
+  bool retries_ = false;          // the dispatcher
   mutable Mutex mutex_;
-  HostedDispatch terms_ TIDELINE_GUARDED_BY(mutex_);
-  Slot first_ TIDELINE_GUARDED_BY(mutex_);
-  Slot fallback_ TIDELINE_GUARDED_BY(mutex_);
-  dispatch::RouteId last_route_ TIDELINE_GUARDED_BY(mutex_) = 0;
-  bool is_closed_ TIDELINE_GUARDED_BY(mutex_) = false;  // checks no longer use the dispatcher
-  HealthMonitor first_health_;
-  HealthMonitor fallback_health_;
-  dispatch::DispatchExecutor dispatcher_;  // last: its callbacks use the members above
+  std::shared_ptr<dispatch::DispatchExecutor> dispatcher_ TIDELINE_GUARDED_BY(mutex_);
+  std::shared_ptr<Executor> first_ TIDELINE_GUARDED_BY(mutex_);
+  RouteKeeper keeper_;  // last: its jobs use the members above
 };
 
 }  // namespace tideline::streams

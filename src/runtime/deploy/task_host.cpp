@@ -1,13 +1,12 @@
 #include "runtime/deploy/task_host.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "core/base/log.h"
-#include "core/base/refusals.h"
 #include "planning/choose/other_cuts.h"
 #include "planning/choose/placement_text.h"
 #include "runtime/cascade/cascade_executor.h"
@@ -23,38 +22,17 @@ constexpr int kWarmUps = 2;
 constexpr Millis kWarmUpWaitMin{1000};
 constexpr double kWarmUpLatencies = 3;
 
-const Plan* plan_in(const ModelRoute& route) {
+RouteOrder::Route ordered_route(const ModelRoute& route) {
   const auto* const planned = std::get_if<PlanRoute>(&route);
-  return planned != nullptr ? &planned->plan : nullptr;
-}
-
-// Whether `next` reserves compute time on a node of `present`.
-bool computes_on_route(const ModelRoute& present, const ModelRoute& next) {
-  const auto* const planned = std::get_if<PlanRoute>(&next);
-  return planned != nullptr && plan_in(present) != nullptr && std::ranges::any_of(planned->shares, [&](const auto& entry) {
-           return entry.second.compute_ppm > 0 && std::ranges::count(plan_in(present)->route, entry.first) > 0;
-         });
-}
-
-bool has_same_plan(const ModelRoute& present, const ModelRoute& next) {
-  return plan_in(present) != nullptr && plan_in(next) != nullptr && *plan_in(present) == *plan_in(next);
-}
-
-bool is_on_same_nodes(const ModelRoute& present, const ModelRoute& next) {
-  const Plan *const was = plan_in(present), *const now = plan_in(next);
-  return was != nullptr && now != nullptr && was->route == now->route && was->tiling == now->tiling;
-}
-
-bool lacks_room(const Result<DeployReport>& report) { return !report && lacks_capacity(report.error()); }
-
-// Whether the route may hold what the failed deployment lacks.
-bool may_be_in_the_way(const ModelRoute& route, const Result<DeployReport>& report, const Cluster& cluster) {
-  if (!lacks_room(report)) return false;
-  std::vector<std::string> names;
-  for (const Node& node : cluster.nodes) names.push_back(node.name);
-  const std::optional<std::size_t> node = failed_among(report.error(), names);
-  const Plan* const plan = plan_in(route);
-  return !node || plan == nullptr || plan->tiling || std::ranges::count(plan->route, names[*node]) > 0;
+  if (planned == nullptr) return {.wanted = {.warms = true}};
+  const Plan& plan = planned->plan;
+  const std::vector<std::string> nodes = plan.tiling ? std::vector<std::string>() : plan.route;
+  // A destination could not tell the sample's result from that of a frame.
+  return {.stages = plan,
+          .wanted = {.path = fmt::to_string(fmt::join(nodes, "\n")),
+                     .nodes = nodes,
+                     .shares = planned->shares,
+                     .warms = !plan.result_to.is_node()}};
 }
 
 // A route as the dispatcher sees it: the gates at the source stand in front of that.
@@ -112,225 +90,101 @@ TaskHost::TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOpti
   if (options_.model.account.id == 0) options_.model.account.id = wire::account_of(wire::random_session_id());
 }
 
-TaskHost::Routes TaskHost::installed() const {
-  const MutexLock lock(mutex_);
-  return routes_;
-}
-
-TaskHost::Routes TaskHost::match(const std::vector<ModelRoute>& routes, std::size_t planned) const {
-  Routes present = installed();
-  Routes next(routes.size());
-  std::set<std::uint64_t> replicas;
-  // On the same nodes the session stays, with its connections.
-  for (const auto is_match : {has_same_plan, is_on_same_nodes})
-    for (std::size_t i = 0; i < routes.size(); ++i) {
-      const auto found = std::ranges::find_if(present, [&](const Installed& one) { return is_match(one.route, routes[i]); });
-      if (next[i].model || found == present.end() || (i < planned && !replicas.insert(found->replica).second)) continue;
-      next[i] = std::move(*found);
-      next[i].is_lost = next[i].is_lost || dispatcher_->has_failed(next[i].offered.id);
-      present.erase(found);
-    }
-  for (std::size_t i = 0; i < routes.size(); ++i) {
-    if (next[i].model) continue;
-    if (i >= planned) next[i].replica = next.front().replica;
-    while (i < planned && !replicas.insert(next[i].replica).second) ++next[i].replica;
-  }
-  return next;
-}
-
-void TaskHost::yield_shares(std::size_t planned, Routes& next, const std::vector<ModelRoute>& routes, const Error& refusal,
-                            const Cluster& cluster) {
-  const auto standbys = next.begin() + static_cast<std::ptrdiff_t>(planned);
-  for (const Installed& present : installed()) {
-    const auto stays = std::ranges::find(next, present.model, &Installed::model);
-    if (stays < standbys || !may_be_in_the_way(present.route, refusal, cluster)) continue;
-    const auto heir = std::ranges::find(next.begin(), standbys, present.replica, &Installed::replica);
-    const auto* const wanted =
-        heir == standbys ? nullptr : std::get_if<PlanRoute>(&routes[static_cast<std::size_t>(heir - next.begin())]);
-    present.model->client().yield_shares(wanted != nullptr ? wanted->shares : NodeShares());
-    if (stays != next.end()) stays->has_its_shares = false;
-    const MutexLock lock(mutex_);
-    std::ranges::find(routes_, present.model, &Installed::model)->has_its_shares = false;
-  }
-}
-
-Result<DeployReport> TaskHost::deploy(Installed& installed, const ModelRoute& route, const Cluster& cluster,
-                                      const Control& control) {
-  const bool is_same = !installed.is_lost && has_same_plan(installed.route, route);
-  if (is_same && installed.has_its_shares && std::get<PlanRoute>(installed.route).shares == std::get<PlanRoute>(route).shares)
-    return DeployReport();
-  if (!installed.model) {
+Result<DeployReport> TaskHost::deploy(const dispatch::RouteAction& action, RouteSession& session, const ModelRoute& route,
+                                      const Cluster& cluster, const Control& control) {
+  std::shared_ptr<ModelExecutor>& model = session.model;
+  if (!model) {
     ModelExecutorOptions own = options_.model;
-    own.account.id += installed.replica;
-    TIDELINE_TRY(installed.model, ModelExecutor::make(loaded_, cluster, transport_, own, route));
+    own.account.id += action.replica;
+    TIDELINE_TRY(model, ModelExecutor::make(loaded_, cluster, transport_, own, route));
+    session.client = {model, &model->client()};
+    session.route.executor = std::make_shared<Ungated>(model);
     // Their state outlives the routes.
-    if (dispatcher_) options_.model.source_gates = installed.model->source_gates();
+    if (dispatcher_) options_.model.source_gates = model->source_gates();
   }
-  // A working route that only changes its cut keeps its requests, and a warm-up would make them late on a full node.
-  const bool stays_warm = installed.is_warm && !installed.is_lost;
-  // Until it has succeeded, the nodes may have either plan.
-  installed.is_lost = installed.is_lost || !is_same;
-  installed.has_its_shares = false;
+  const auto* const planned = std::get_if<PlanRoute>(&route);
+  if (planned == nullptr) return model->deploy(route, control);
   // A standby has other caches.
-  const bool keeps_stages = is_same && (loaded_.gates.empty() || std::get<PlanRoute>(installed.route).stands_in_for ==
-                                                                     std::get<PlanRoute>(route).stands_in_for);
-  TIDELINE_TRY(const bool is_reserved,
-               keeps_stages ? installed.model->client().reserve(std::get<PlanRoute>(route).shares, control.cancel) : false);
-  TIDELINE_TRY(const DeployReport report, is_reserved ? DeployReport() : installed.model->deploy(route, control));
-  installed.route = route;
-  installed.is_lost = false;
-  installed.has_its_shares = true;
-  if (is_same) return report;
-  installed.is_warm = stays_warm;
-  installed.offered.id = ++last_id_;
-  installed.offered.plan = static_cast<std::uint32_t>(last_id_);
-  installed.offered.executor = std::make_shared<Ungated>(installed.model);
-  if (const Plan* const plan = plan_in(route); plan != nullptr && dispatcher_)
-    installed.offered.name = route_text(cluster, *plan);
-  if (const Plan* const plan = plan_in(route); plan != nullptr && installed.model->allows_other_cuts())
-    installed.offered.install_cut = [model = installed.model, planned = *plan](const dispatch::CutTerms& cut,
-                                                                               dispatch::Route& copy, const CancelToken& cancel) {
-      return model->install_cut(with_last_cut(planned, cut.blocks, cut.codec), model->cluster(), copy, cancel);
+  const bool keeps_stages = action.keeps_plan && (loaded_.gates.empty() || session.stands_in_for == planned->stands_in_for);
+  TIDELINE_TRY(const bool is_reserved, keeps_stages ? session.client->reserve(planned->shares, control.cancel) : false);
+  TIDELINE_TRY(const DeployReport report, is_reserved ? DeployReport() : model->deploy(route, control));
+  session.stands_in_for = planned->stands_in_for;
+  if (dispatcher_) session.route.name = route_text(cluster, planned->plan);
+  if (model->allows_other_cuts())
+    session.route.install_cut = [model, plan = planned->plan](const dispatch::CutTerms& cut, dispatch::Route& copy,
+                                                              const CancelToken& cancel) {
+      return model->install_cut(with_last_cut(plan, cut.blocks, cut.codec), model->cluster(), copy, cancel);
     };
-  return report;
-}
-
-Result<DeployReport> TaskHost::deploy_first(std::size_t count, Routes& next, const std::vector<ModelRoute>& routes,
-                                            const Cluster& cluster, const Control& control) {
-  Result<DeployReport> report = DeployReport();
-  for (std::size_t i = 0; i < count; ++i) {
-    Result<DeployReport> deployed = deploy(next[i], routes[i], cluster, control);
-    if (!deployed && !lacks_room(deployed)) return deployed;
-    if (report) report = std::move(deployed);
-  }
   return report;
 }
 
 Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control,
                                      DispatchTerms terms) {
   terms.routes.resize(routes.size());
-  const auto is_planned = [](const dispatch::RouteTerms& route) { return route.share > 0; };
-  const auto needed = static_cast<std::size_t>(std::max<std::ptrdiff_t>(1, std::ranges::count_if(terms.routes, is_planned)));
-  Routes next = match(routes, needed);
-  Result<DeployReport> report = deploy_first(needed, next, routes, cluster, control);
-  if (!report && is_share_refused(report.error()) && (needed > 1 || !installed().empty())) {
-    yield_shares(needed, next, routes, report.error(), cluster);
-    report = deploy_first(needed, next, routes, cluster, control);
+  DeployReport report;
+  RouteOrder order{.contract = std::move(terms.contract), .dispatcher = dispatcher_};
+  for (std::size_t i = 0; i < routes.size(); ++i) {
+    RouteOrder::Route& route = order.routes.emplace_back(ordered_route(routes[i]));
+    route.terms = terms.routes[i];
+    route.wanted.is_planned = i == 0 || route.terms.share > 0;
+    route.perform = [&, i](const dispatch::RouteAction& action, RouteSession& session, const CancelToken& cancel) -> Status {
+      const Millis wait = std::max(kWarmUpWaitMin, kWarmUpLatencies * terms.routes[i].latency);
+      if (action.kind == dispatch::RouteAction::Kind::kWarm)
+        return warm_up(*session.model, routes.size() > 1 ? std::optional(wait) : std::nullopt, cancel);
+      TIDELINE_TRY(const DeployReport deployed, deploy(action, session, routes[i], cluster, control));
+      if (action.is_of_change) report = deployed;
+      return {};
+    };
   }
-  const bool skips_warm_up = report && std::exchange(has_given_way_, false);
-  for (std::size_t i = 0; report && !skips_warm_up && i < needed; ++i) {
-    const Millis wait = std::max(kWarmUpWaitMin, kWarmUpLatencies * terms.routes[i].latency);
-    const Status warmed = warm_up(next[i], routes.size() > 1 ? std::chrono::ceil<Nanos>(wait) : Nanos::max(), control.cancel);
-    // The dispatcher gives a slow route only what it can carry, and the others the rest.
-    if (!warmed && (routes.size() == 1 || warmed.error().code != ErrorCode::kDeadlineExceeded)) report = warmed.error();
-  }
-  if (!report) {
-    keep_after_failure(next, report, cluster);
-    return report;
-  }
+  TIDELINE_CHECK_OK(keeper_.apply(std::move(order), control.cancel));
   has_run_ = true;
-  contract_ = std::move(terms.contract);
-  for (std::size_t i = 0; i < routes.size(); ++i) next[i].offered.terms = terms.routes[i];
-  adopt(next);
   std::string note;
-  for (std::size_t i = needed; i < routes.size(); ++i) {
-    const Result<DeployReport> deployed = deploy(next[i], routes[i], cluster, control);
-    if (deployed) continue;
-    next[i] = {};
-    if (!control.cancel.cancelled()) note = "requests are not hedged: " + deployed.error().message;
-  }
-  if (needed < routes.size()) adopt(next);
+  for (const auto& [position, error] : keeper_.errors())
+    if (!control.cancel.cancelled()) note = "requests are not hedged: " + error.message;
   const MutexLock lock(mutex_);
   if (std::exchange(standby_note_, note) != note && !note.empty()) log(LogLevel::kWarning, note);
   return report;
 }
 
-void TaskHost::keep_after_failure(const Routes& next, const Result<DeployReport>& report, const Cluster& cluster) {
-  Routes kept;
-  for (Installed& present : installed()) {
-    const auto changed = std::ranges::find(next, present.model, &Installed::model);
-    // The present routes give way only now, so that the next attempt has nothing left to upload.
-    if (changed == next.end() && !is_share_refused(report.error()) && may_be_in_the_way(present.route, report, cluster)) {
-      has_given_way_ = true;
-      continue;
-    }
-    if (changed != next.end()) present = *changed;
-    kept.push_back(std::move(present));
-  }
-  adopt(std::move(kept));
-}
-
-Status TaskHost::warm_up(Installed& installed, Nanos timeout_max, const CancelToken& cancel) const {
-  const Plan* const plan = plan_in(installed.route);
-  // A destination could not tell the sample's result from that of a frame.
-  if (!options_.warm_up || installed.is_warm || (plan != nullptr && plan->result_to.is_node())) return {};
-  // The task's share of that node has no room for a warm-up beside its requests.
-  const auto competes = [&](const Installed& present) { return computes_on_route(present.route, installed.route); };
-  if (std::ranges::any_of(this->installed(), competes)) return {};
+Status TaskHost::warm_up(ModelExecutor& model, std::optional<Millis> timeout_max, const CancelToken& cancel) const {
+  if (!options_.warm_up) return {};
   InferRequest request = *options_.warm_up;
   request.cancel = cancel;
-  request.timeout = std::min<Nanos>(request.timeout, timeout_max);
-  for (int n = 0; n < (has_run_ ? 1 : kWarmUps); ++n) TIDELINE_CHECK_OK(installed.model->warm_up(request));
+  if (timeout_max) request.timeout = std::min<Nanos>(request.timeout, std::chrono::ceil<Nanos>(*timeout_max));
+  for (int n = 0; n < (has_run_ ? 1 : kWarmUps); ++n) {
+    const auto response = model.warm_up(request);
+    // The dispatcher gives a slow route only what it can carry, and the others the rest.
+    if (!response) return timeout_max && response.error().code == ErrorCode::kDeadlineExceeded ? Status() : response.error();
+  }
   return {};
 }
 
-void TaskHost::adopt(Routes next) {
-  std::erase_if(next, [](const Installed& one) { return one.offered.executor == nullptr; });
-  std::vector<dispatch::Route> offered;
-  for (Installed& one : next) {
-    // A warm-up would only delay the requests that it is running by now.
-    one.is_warm = true;
-    offered.push_back(one.offered);
+void TaskHost::adopt(std::map<std::size_t, RouteSession>& offered) {
+  Routes next;
+  for (auto& [position, session] : offered) {
+    session.route.plan = static_cast<std::uint32_t>(session.route.id);
+    next.push_back(session);
   }
-  std::vector<CancelToken> draining;
-  std::vector<std::shared_ptr<ModelExecutor>> replaced;
-  {
-    const MutexLock lock(mutex_);
-    for (const Installed& one : routes_) {
-      if (std::ranges::count(next, one.model, &Installed::model) > 0) continue;
-      add_counts(earlier_gates_, one.model->tally()->counts());
-      draining.push_back(one.offered.abort);
-      if (!one.offered.abort.cancelled()) replaced.push_back(one.model);
-    }
-    if (!next.empty()) {
-      source_gates_ = next.front().model->is_gated() ? next.front().model->source_gates() : nullptr;
-      last_tally_ = next.front().model->tally();
-    }
-    // The previous ones are destroyed after the lock.
-    routes_.swap(next);
+  const MutexLock lock(mutex_);
+  for (const RouteSession& one : routes_)
+    if (std::ranges::count(next, one.model, &RouteSession::model) == 0) add_counts(earlier_gates_, one.model->tally()->counts());
+  if (!next.empty()) {
+    source_gates_ = next.front().model->is_gated() ? next.front().model->source_gates() : nullptr;
+    last_tally_ = next.front().model->tally();
   }
-  if (!draining.empty()) abort_draining_ = std::move(draining);
-  if (dispatcher_) dispatcher_->offer(contract_, std::move(offered));
-  for (const auto& model : replaced) model->client().release_shares();
+  routes_.swap(next);
 }
 
 std::shared_ptr<GateTally> TaskHost::tally_of(std::uint32_t plan) const {
   const MutexLock lock(mutex_);
-  const auto found = std::ranges::find(routes_, plan, [](const Installed& one) { return one.offered.plan; });
+  const auto found = std::ranges::find(routes_, plan, [](const RouteSession& one) { return one.route.plan; });
   return found != routes_.end() ? found->model->tally() : last_tally_;
 }
 
 bool TaskHost::has_lost_route() const {
-  const Routes present = installed();
-  const auto has_failed = [&](const Installed& one) { return dispatcher_->has_failed(one.offered.id); };
-  return present.empty() || std::ranges::any_of(present, has_failed);
-}
-
-void TaskHost::mark_lost() {
   const MutexLock lock(mutex_);
-  for (Installed& one : routes_) one.is_lost = true;
-}
-
-void TaskHost::abort(const std::vector<Plan>& working) {
-  for (const CancelToken& draining : abort_draining_) draining.cancel();
-  Routes kept;
-  for (Installed& one : installed()) {
-    if (const Plan* const plan = plan_in(one.route); plan != nullptr && std::ranges::count(working, *plan) > 0)
-      kept.push_back(std::move(one));
-    else
-      dispatcher_->abort(one.offered.id);
-  }
-  adopt(std::move(kept));
+  const auto has_failed = [&](const RouteSession& one) { return dispatcher_->has_failed(one.route.id); };
+  return routes_.empty() || std::ranges::any_of(routes_, has_failed);
 }
 
 std::shared_ptr<Executor> stream_over(std::shared_ptr<Executor> routes, std::vector<StateSlot> state,
@@ -365,13 +219,13 @@ std::shared_ptr<ModelExecutor> TaskHost::model() const {
 
 bool TaskHost::takes_pixels() const {
   const MutexLock lock(mutex_);
-  return !routes_.empty() && std::ranges::all_of(routes_, &ModelExecutor::takes_pixels, &Installed::model);
+  return !routes_.empty() && std::ranges::all_of(routes_, &ModelExecutor::takes_pixels, &RouteSession::model);
 }
 
 std::vector<GateCount> TaskHost::gates() const {
   const MutexLock lock(mutex_);
   std::vector<GateCount> sum = earlier_gates_;
-  for (const Installed& one : routes_) add_counts(sum, one.model->tally()->counts());
+  for (const RouteSession& one : routes_) add_counts(sum, one.model->tally()->counts());
   return sum;
 }
 
@@ -381,7 +235,7 @@ std::vector<std::string> TaskHost::notes() const {
     all.push_back(fmt::format("its route is overdue, and results come from the standby '{}'", *standby));
   const MutexLock lock(mutex_);
   if (!standby_note_.empty()) all.push_back(standby_note_);
-  for (const Installed& one : routes_)
+  for (const RouteSession& one : routes_)
     for (std::string& note : one.model->notes()) all.push_back(std::move(note));
   return all;
 }

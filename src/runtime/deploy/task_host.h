@@ -14,7 +14,7 @@
 
 #include "runtime/cascade/cascade.h"
 #include "runtime/deploy/model_executor.h"
-#include "runtime/dispatch/dispatch_executor.h"
+#include "runtime/deploy/route_keeper.h"
 #include "runtime/executors/stateful_executor.h"
 
 namespace tideline {
@@ -45,16 +45,14 @@ class TaskHost {
   // `loaded` and `transport` must outlive it, and it must outlive the requests of its streams.
   TaskHost(const LoadedModel& loaded, Transport& transport, TaskHostOptions options);
 
-  // Make before break: installs the routes that are new, and only then sends requests by them. The others stay as they are, and
-  // requests in flight end on their route. A standby that cannot be installed is left out, unless it is the first route. If a
-  // node lacks memory, its routes that are no longer wanted are removed. `cluster` has the addresses to use.
+  // Changes to these routes by the rules of dispatch::RouteSet. A standby that cannot be installed is left out, unless it is the
+  // first route. `cluster` has the addresses to use.
   // REQUIRES: planned routes come first; there is one route unless TaskHostOptions::dispatch is set.
   Result<DeployReport> apply(const std::vector<ModelRoute>& routes, const Cluster& cluster, const Control& control,
                              DispatchTerms terms = {});
-  // All routes but those with these plans are down: their requests are retried on the others, or after the next apply().
-  void abort(const std::vector<Plan>& working);
-  // Nodes have lost their plans, so the next apply() installs all routes again.
-  void mark_lost();
+  // These two as in RouteKeeper.
+  void abort(const std::vector<Plan>& working) { keeper_.abort(working); }
+  void mark_lost() { keeper_.mark_lost(); }
 
   // For requests that share one recurrent state. `second` runs on the boxes of each result. REQUIRES: apply().
   std::shared_ptr<Executor> open_stream(std::optional<cascade::Cascade> second = {},
@@ -75,51 +73,29 @@ class TaskHost {
 
  private:
   class Gated;
-  struct Installed {
-    std::shared_ptr<ModelExecutor> model = nullptr;
-    ModelRoute route = {};  // as it is on the nodes
-    dispatch::Route offered = {};
-    bool is_lost = true;  // it has to be deployed, whatever `route` says
-    bool is_warm = false;
-    bool has_its_shares = false;  // A refused deployment may have lowered them.
-    std::uint64_t replica = 0;    // Each planned route has its own account, since their shares of a gateway add up.
-  };
-  using Routes = std::vector<Installed>;
+  using Routes = std::vector<RouteSession>;
 
-  // For each of `routes` the installed one that becomes it, or one without a model. The first `planned` are replicas.
-  Routes match(const std::vector<ModelRoute>& routes, std::size_t planned) const;
-  // After a refused share, the other routes over that node keep no more than the planned ones need.
-  void yield_shares(std::size_t planned, Routes& next, const std::vector<ModelRoute>& routes, const Error& refusal,
-                    const Cluster& cluster);
-  Result<DeployReport> deploy(Installed& installed, const ModelRoute& route, const Cluster& cluster, const Control& control);
-  // Of the first `count`. Goes on after a route that lacks room, so that the others upload their segments and return shares.
-  Result<DeployReport> deploy_first(std::size_t count, Routes& next, const std::vector<ModelRoute>& routes,
-                                    const Cluster& cluster, const Control& control);
-  Status warm_up(Installed& installed, Nanos timeout_max, const CancelToken& cancel) const;
+  Result<DeployReport> deploy(const dispatch::RouteAction& action, RouteSession& session, const ModelRoute& route,
+                              const Cluster& cluster, const Control& control);
+  // `timeout_max`: of a task with a second route, for which a slow one is no error.
+  Status warm_up(ModelExecutor& model, std::optional<Millis> timeout_max, const CancelToken& cancel) const;
   // Requests take these routes from now on. The gate counts of the others are kept.
-  void adopt(Routes next);
-  // The present routes stay, with what `next` has changed of them.
-  void keep_after_failure(const Routes& next, const Result<DeployReport>& report, const Cluster& cluster);
+  void adopt(std::map<std::size_t, RouteSession>& offered);
   // Of the route with that RunAnswer::plan, or else of the latest first route.
   std::shared_ptr<GateTally> tally_of(std::uint32_t plan) const;
-  Routes installed() const;
 
   const LoadedModel& loaded_;
   Transport& transport_;
   TaskHostOptions options_;
   const std::shared_ptr<dispatch::DispatchExecutor> dispatcher_;  // null: there is one route, which never changes
-  // Of the thread in apply().
-  dispatch::Contract contract_;
-  dispatch::RouteId last_id_ = 0;
-  bool has_run_ = false;
-  bool has_given_way_ = false;               // requests are waiting for the next routes, which therefore get no warm-up
-  std::vector<CancelToken> abort_draining_;  // of the routes that were removed last, which may still have requests
+  bool has_run_ = false;                                          // of the thread in apply()
   mutable Mutex mutex_;
   Routes routes_ TIDELINE_GUARDED_BY(mutex_);
   std::shared_ptr<SourceGates> source_gates_ TIDELINE_GUARDED_BY(mutex_);  // null: none work on the latest routes
   std::shared_ptr<GateTally> last_tally_ TIDELINE_GUARDED_BY(mutex_);
   std::vector<GateCount> earlier_gates_ TIDELINE_GUARDED_BY(mutex_);
   std::string standby_note_ TIDELINE_GUARDED_BY(mutex_);
+  RouteKeeper keeper_{false, std::bind_front(&TaskHost::adopt, this)};
 };
 
 }  // namespace tideline
