@@ -11,7 +11,7 @@ tideline_library(coordinator
           planning/important_tasks.cpp planning/plan_gain.cpp planning/task_cuts.cpp
           tasks/task_deployer.cpp tasks/task_io.cpp tasks/task_lifecycle.cpp tasks/task_refusals.cpp tasks/task_uploads.cpp
           status/make_view.cpp status/state_keeper.cpp status/status_board.cpp
-          camera_gates.cpp control.cpp fallback_plan.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
+          camera_gates.cpp control.cpp cut_uploads.cpp fallback_plan.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
           group_cameras.cpp group_news.cpp result_format.cpp retired_results.cpp status_poll.cpp
           latencies.cpp node_cameras.cpp node_watch.cpp plan_costs.cpp profile_refiner.cpp site_streams.cpp state_keys.cpp store.cpp stored_routes.cpp stream_sinks.cpp task_runner.cpp task_tally.cpp
           held_model.cpp site_edit.cpp site_files.cpp site_probes.cpp task_traffic.cpp route_terms.cpp scaled_profiles.cpp

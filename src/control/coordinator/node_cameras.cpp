@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/coordinator/cut_uploads.h"
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/route_terms.h"
 #include "control/coordinator/stream_sinks.h"
@@ -20,6 +21,7 @@
 #include "net/client/stage_cache.h"
 #include "net/wire/stream_dispatch.h"
 #include "net/wire/string_tensors.h"
+#include "planning/choose/placement_text.h"
 #include "planning/choose/source_policy.h"
 #include "planning/fleet/private_admission.h"
 #include "planning/fleet/second_task.h"
@@ -114,7 +116,8 @@ void add_readings(series::ReadingCounts& sum, const series::ReadingCounts& more)
 class NodeCameras::Source final : public SiteStreams::Listener {
  public:
   Source(const NodeCameras& cameras, std::size_t index, std::unique_ptr<CameraGates> gates)
-      : gates_(std::move(gates)),
+      : cuts(cameras.setup_.loaded, cameras.setup_.transport, cameras.setup_.task.name),
+        gates_(std::move(gates)),
         inputs_(cameras.setup_.inputs),
         sink_(cameras.setup_.sink),
         node_(cameras.setup_.task.sources[index].node),
@@ -130,6 +133,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   std::atomic<bool> runs_filters = true;       // the same
   std::atomic<bool> knows_dispatch = true;     // the same
   std::atomic<bool> has_standby = false;
+  CutUploads cuts;
 
   CameraGates* gates() const { return gates_.get(); }  // null: there are none
 
@@ -154,6 +158,8 @@ class NodeCameras::Source final : public SiteStreams::Listener {
       tile_counts_ += steal_counts(*tiling, events_.source);
     }
     if (gates_) gates_->add(answer, made);
+    cuts.note_result(made, answer.dropped > 0);
+    name_route(made);
     if (inputs_.publisher) inputs_.publisher->publish(events_, stored->request, made, made.latency, event_id_of(run, answer));
     sink_.answered(made.latency, made, true);
     return {};
@@ -196,7 +202,11 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   }
   bool has_new_orders() const {
     const std::lock_guard lock(mutex_);
-    return check_ && check_->orders() != orders_;
+    return (check_ && check_->orders() != orders_) || cuts.has_undelivered();
+  }
+  void add_route_name(const Cluster& cluster, const Plan& plan) {
+    const std::scoped_lock lock(mutex_);
+    if (!plan.route.empty()) route_names_[plan.route[plan.route.size() / 2]] = route_text(cluster, plan);
   }
   bool take_lost() {
     const std::lock_guard lock(mutex_);
@@ -227,6 +237,14 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   }
 
  private:
+  // Only a further cut comes with its name.
+  void name_route(RunAnswer& result) const {
+    const std::scoped_lock lock(mutex_);
+    const auto name = result.stages.empty() ? route_names_.end() : route_names_.find(result.stages.back().node);
+    if (result.route.empty() && result.ending == 0 && result.caches.empty() && name != route_names_.end())
+      result.route = name->second;
+  }
+
   // Whether the node has dropped frames before this one although the task was below its guarantee.
   bool note_frame(const wire::StreamAnswer& answer) {
     const std::lock_guard lock(mutex_);
@@ -250,7 +268,8 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   std::shared_ptr<LossCheck> check_;  // null: there is no budget, or no deployment yet
   CheckOrders orders_;                // that the node has
   std::vector<std::string> notes_;
-  std::int64_t last_frame_ms_ = 0;  // capture time of the newest result; 0: none yet
+  std::map<std::string, std::string> route_names_;  // by their farthest node
+  std::int64_t last_frame_ms_ = 0;                  // capture time of the newest result; 0: none yet
   bool is_begun_ = false;
   bool is_lost_ = false;
   bool is_on_fallback_ = false;
@@ -266,6 +285,11 @@ NodeCameras::NodeCameras(Setup setup) : setup_(std::move(setup)), picture_(input
   if (setup_.cluster->result_to != ResultTo::kSource.place)
     notes_.emplace_back("`result_to` has no effect: the node that reads the camera stores its results until they are fetched");
   format_ = std::make_shared<const ResultFormat>(std::move(format));
+}
+
+// SiteStreams may keep the sources for longer.
+NodeCameras::~NodeCameras() {
+  for (const auto& source : sources_) source->cuts.finish();
 }
 
 Status NodeCameras::check(const FleetTask& task, const LoadedModel& loaded) {
@@ -451,6 +475,11 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
     // Behind a gateway, the dispatchers of several nodes use one uplink, and only its reservations divide it among them.
     if (routes.is_own_gateway) release_uplink(shares, seen.nodes[own.node()].name);
   }
+  // The places of exits and caches depend on the cut.
+  if (program.dispatch && peer->knows(wire::kCapLoad) && exits.empty() && caches.empty())
+    own.cuts.follow(plan, seen, *program.dispatch);
+  else
+    own.cuts.stop();
   if (!plan.tiling) {
     TIDELINE_TRY(parts, push(plan, shares));
   }
@@ -517,6 +546,9 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
     return start(source, routes, seen, use, cancel);
   own.has_begun(started.has_value());
   if (!started) return started;
+  own.cuts.note_delivery();
+  if (fallback) own.add_route_name(seen, fallback->plan);
+  own.add_route_name(seen, plan);
   if (program.budget) own.set_check(routes.loss_check, program.budget->orders);
   own.has_standby = !stream.fallback_parts.empty() && (program.dispatch || stream.hedging);
   own.set_guarantee(wanted_hz * routes.rate_share, deadline);
@@ -551,6 +583,7 @@ bool NodeCameras::can_run_variants() const {
 void NodeCameras::rest() {
   for (const auto& source : sources_) {
     source->has_begun(false);
+    source->cuts.stop();
     setup_.streams.rest(source->node(), source->id);
   }
 }
@@ -558,6 +591,7 @@ void NodeCameras::rest() {
 void NodeCameras::end() {
   for (const auto& source : sources_) {
     source->has_begun(false);
+    source->cuts.stop();
     setup_.streams.retire(source->node(), source->id);
   }
 }

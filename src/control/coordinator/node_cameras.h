@@ -40,6 +40,7 @@ class NodeCameras final : public TaskCameras {
   };
   // What `setup` refers to must outlive it. kUnsupported for a model that no camera's picture can be sent to.
   static Result<std::shared_ptr<NodeCameras>> make(Setup setup);
+  ~NodeCameras() override;
   // Whether the model can take a camera's frames. make() checks this too.
   static Status check(const FleetTask& task, const LoadedModel& loaded);
 

@@ -4,12 +4,16 @@
 #include "core/base/cancel.h"
 #include "models/model/blocks.h"
 #include "net/client/client.h"
+#include "runtime/events/hosted_dispatch.h"
 
 namespace tideline {
 
-// Asks the two nodes beside the plan's last cut. kUnsupported for one of an earlier release, and kOverloaded if its segment could
+// Of the two nodes beside the plan's last cut.
+std::vector<CutMemory> memory_of_cut(const Chain& chain, const Plan& plan);
+
+// Asks those nodes. kUnsupported for one of an earlier release, and kOverloaded if its segment could
 // evict another from memory. `client` is one of `cluster`.
-Status check_room_for_cut(ClusterClient& client, const Cluster& cluster, const Chain& chain, const Plan& plan,
+Status check_room_for_cut(ClusterClient& client, const Cluster& cluster, const std::vector<CutMemory>& memory,
                           const CancelToken& cancel);
 
 }  // namespace tideline

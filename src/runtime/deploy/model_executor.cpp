@@ -358,7 +358,7 @@ bool ModelExecutor::allows_other_cuts() const {
 
 Status ModelExecutor::install_cut(const Plan& plan, const Cluster& nodes, dispatch::Route& route, const CancelToken& cancel) {
   const auto client = std::make_shared<ClusterClient>(transport_, nodes, options_.connect_timeout, "", options_.account);
-  TIDELINE_CHECK_OK(check_room_for_cut(*client, nodes, loaded_.chain, plan, cancel));
+  TIDELINE_CHECK_OK(check_room_for_cut(*client, nodes, memory_of_cut(loaded_.chain, plan), cancel));
   Control silent;
   silent.cancel = cancel;
   ActiveGates none;

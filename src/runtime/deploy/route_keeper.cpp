@@ -127,6 +127,7 @@ void RouteKeeper::offer() {
     dispatch::Route& route = (offered[position] = sessions_.at(key).session).route;
     route.id = id;
     route.terms = present_->routes[position].terms;
+    if (const auto& install_cut = present_->routes[position].install_cut) route.install_cut = install_cut;
   }
   on_offer_(offered);
   std::vector<dispatch::Route> routes;

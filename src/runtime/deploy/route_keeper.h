@@ -35,6 +35,7 @@ struct RouteOrder {
     dispatch::RouteTerms terms = {};
     // Of kInstall and kWarm. A keeper that restores routes calls it after apply() too.
     std::function<Status(const dispatch::RouteAction&, RouteSession&, const CancelToken&)> perform = {};
+    decltype(dispatch::Route::install_cut) install_cut = {};  // empty: that of its session
   };
   std::vector<Route> routes = {};
   dispatch::Contract contract = {};

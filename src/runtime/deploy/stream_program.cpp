@@ -95,6 +95,11 @@ Result<StreamProgram> StreamProgram::read(const wire::StartStream& request, std:
   const std::size_t position = std::min<std::size_t>(request.picture, values.size());
   values.emplace(values.begin() + static_cast<std::ptrdiff_t>(position))->spec.name = "picture";
   TIDELINE_TRY(const TaskProgram task, parse_task_program(payload.substr(0, request.program_bytes)));
+  const auto has_other_outputs = [&](const auto& cut) {
+    return cut.second.plan.outputs != request.outputs || !cut.second.plan.endings.empty();
+  };
+  if (task.dispatch && std::ranges::any_of(task.dispatch->cuts, has_other_outputs))
+    return Error{ErrorCode::kInvalidArgument, "[streams] a cut of the task does not match its outputs"};
   std::set<std::size_t> used{position};
   for (const std::size_t input : task.state)
     if (input >= values.size() || !used.insert(input).second)

@@ -11,6 +11,7 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "net/wire/share.h"
+#include "runtime/deploy/cut_room.h"
 #include "runtime/deploy/kept_request.h"
 #include "runtime/executors/cut_executor.h"
 #include "runtime/executors/divided_executor.h"
@@ -63,11 +64,15 @@ PlanParts plan_at(std::uint32_t position, const wire::StartStream& request) {
   return {request.fallback_parts, request.fallback_roots, request.outputs, request.endings, request.fallback_variant};
 }
 
+std::shared_ptr<ClusterClient> new_client(const StreamCaller& caller, const Cluster& cluster) {
+  return std::make_shared<ClusterClient>(caller.transport, cluster, limits::kRequestDeadlineDefault, caller.owner,
+                                         TaskAccount{caller.account});
+}
+
 Status install_parts(const PlanParts& plan, const StreamCaller& caller, RouteSession& session, const CancelToken& cancel) {
   if (!session.client) {
     TIDELINE_TRY(const Cluster cluster, cluster_of(caller.node, caller.address, plan.parts));
-    session.client = std::make_shared<ClusterClient>(caller.transport, cluster, limits::kRequestDeadlineDefault, caller.owner,
-                                                     TaskAccount{caller.account});
+    session.client = new_client(caller, cluster);
     session.route.executor = std::make_shared<CutExecutor>(session.client);
   }
   return session.client->deploy(plan, cancel);
@@ -99,6 +104,18 @@ RouteOrder::Route stream_route(std::uint32_t position, const wire::StartStream& 
                   fmt::format("{}cannot install the fall-back plan: {}", log_prefix, installed.error().message));
             return installed;
           }};
+}
+
+Status install_hosted_cut(const std::map<std::uint32_t, HostedCut>& cuts, const StreamCaller& caller,
+                          const dispatch::CutTerms& terms, dispatch::Route& route, const CancelToken& cancel) {
+  const HostedCut& cut = cuts.at(terms.blocks);
+  TIDELINE_TRY(const Cluster cluster, cluster_of(caller.node, caller.address, cut.plan.parts));
+  const std::shared_ptr<ClusterClient> client = new_client(caller, cluster);
+  TIDELINE_CHECK_OK(check_room_for_cut(*client, cluster, cut.memory, cancel));
+  TIDELINE_CHECK_OK(client->deploy(plan_at(kFirstPlan, cut.plan), cancel));
+  route.executor = std::make_shared<CutExecutor>(client);
+  route.name = printable(cut.name, kCutNameBytesMax);
+  return {};
 }
 
 RouteOrder::Route opened_route(StreamRoutes::Open open) {
@@ -148,7 +165,7 @@ StreamRoutes::StreamRoutes()
 // No probes, which would cost every stream further connections to the server: heartbeats end the requests to a frozen node, and
 // installing the plan again finds out that it is back.
 dispatch::DispatchOptions StreamRoutes::dispatch_options(const std::string& log_prefix, bool has_fallback) {
-  if (!has_fallback) return {.retries = false};
+  if (!has_fallback) return {.retries = false, .log_prefix = log_prefix};
   struct Latest {
     std::atomic<dispatch::RouteId> worked = 0, failed = 0;
   };
@@ -187,6 +204,8 @@ Result<std::shared_ptr<Executor>> StreamRoutes::follow(const wire::StartStream& 
   if (is_dispatched) {
     order.contract = change.terms->contract;
     order.routes.front().terms = change.terms->first;
+    if (!change.terms->cuts.empty())
+      order.routes.front().install_cut = std::bind_front(install_hosted_cut, change.terms->cuts, caller);
     order.dispatcher = keeps_dispatcher
                            ? previous
                            : std::make_shared<dispatch::DispatchExecutor>(caller.transport.shared<dispatch::DispatchHub>(),

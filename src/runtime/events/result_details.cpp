@@ -1,5 +1,6 @@
 #include "runtime/events/result_details.h"
 
+#include <algorithm>
 #include <cmath>
 #include <memory>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "net/results/model_result.h"
+#include "runtime/events/hosted_dispatch.h"
 #include "runtime/executors/tiling_executor.h"
 
 namespace tideline {
@@ -184,6 +186,10 @@ std::string write_result_details(const FrameInfo& frame, const InferResponse& re
     message.set_sample(sampled.sample);
     message.set_sampled_frame(sampled.file);
   }
+  if (std::ranges::any_of(response.stages, [](const StageReport& stage) { return stage.work != 1; })) {
+    message.set_cut(response.route);
+    for (const StageReport& stage : response.stages) message.add_work(static_cast<float>(stage.work));
+  }
   write_tile_work(response, message);
   if (!response.second) return message.SerializeAsString();
   for (const auto& second : response.second->by_box) {
@@ -211,6 +217,11 @@ Result<SampledFrame> read_result_details(std::span<const std::byte> bytes, Frame
   if (message.has_followed_age_ms()) {
     origin.is_followed = origin.is_repeated = true;
     origin.age = Millis(message.followed_age_ms());
+  }
+  response.route = printable(message.cut(), kCutNameBytesMax);
+  for (std::size_t i = 0; i < response.stages.size() && std::cmp_less(i, message.work_size()); ++i) {
+    const float work = message.work(static_cast<int>(i));
+    response.stages[i].work = std::isfinite(work) && work > 0 ? static_cast<double>(work) : 0;
   }
   read_tile_work(message, response);
   SecondResults results;

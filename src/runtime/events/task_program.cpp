@@ -9,6 +9,7 @@
 
 #include "core/base/error_reason.h"
 #include "core/base/limits.h"
+#include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "planning/plan/tiling.h"
@@ -23,6 +24,7 @@ constexpr std::size_t kTaskProgramBytesMax = 4 << 20;
 constexpr std::size_t kSourceProblemBytesMax = 300;
 // Of times in milliseconds, rates and workers. No real one is larger, and sums of them fit a clock.
 constexpr double kDispatchAmountMax = 1e9;
+constexpr int kHostedCutsMax = 8;
 // The names of two nodes, with separators.
 constexpr std::size_t kLaneNameBytesMax = 3 * limits::kNameBytesMax;
 
@@ -286,6 +288,36 @@ Result<HostedPrivate> read_two_party(const proto::TaskProgram::TwoParty& message
   return hosted;
 }
 
+void write_cuts(const HostedDispatch& hosted, proto::TaskProgram::Dispatch::Cuts& message) {
+  const auto write_terms = [](const dispatch::CutTerms& terms, proto::TaskProgram::Dispatch::Cut& cut) {
+    cut.set_blocks(terms.blocks);
+    cut.set_sent_bytes(terms.bytes);
+    cut.set_latency_ms(terms.latency.count());
+    cut.set_gateway_ms(terms.gateway_time.count());
+    cut.set_link_ms(terms.link_time.count());
+    cut.set_server_ms(terms.server_time.count());
+  };
+  const dispatch::RouteCuts& cuts = hosted.first.cuts;
+  message.set_gateway(cuts.gateway);
+  message.set_server(cuts.server);
+  message.set_workers(static_cast<std::uint32_t>(cuts.workers));
+  message.set_installs_ahead(cuts.installs_ahead);
+  write_terms(cuts.planned, *message.mutable_planned());
+  for (const dispatch::CutTerms& terms : cuts.others) {
+    const HostedCut& cut = hosted.cuts.at(terms.blocks);
+    auto& to = *message.add_others();
+    write_terms(terms, to);
+    to.set_name(cut.name);
+    to.set_plan(write_part_plan(cut.plan));
+    for (const CutMemory& segment : cut.memory) {
+      auto& memory = *to.add_memory();
+      memory.set_node(segment.node);
+      memory.set_weights(segment.weights);
+      memory.set_activations(segment.activations);
+    }
+  }
+}
+
 void write_dispatch(const HostedDispatch& hosted, proto::TaskProgram::Dispatch& message) {
   const auto write_route = [](const dispatch::RouteTerms& terms, proto::TaskProgram::Dispatch::Route& route) {
     route.set_latency_ms(terms.latency.count());
@@ -307,6 +339,7 @@ void write_dispatch(const HostedDispatch& hosted, proto::TaskProgram::Dispatch& 
   message.set_fleet(hosted.contract.fleet);
   write_route(hosted.first, *message.mutable_first());
   write_route(hosted.fallback, *message.mutable_fallback());
+  if (!hosted.cuts.empty()) write_cuts(hosted, *message.mutable_cuts());
   for (const auto& [option, levels] : hosted.contract.video) {
     auto& video = *message.add_video();
     video.set_option(option);
@@ -338,6 +371,41 @@ Result<dispatch::RouteTerms> read_route_terms(const proto::TaskProgram::Dispatch
                               .cores = static_cast<CoreUse>(route.cores())};
 }
 
+Result<dispatch::CutTerms> read_cut_terms(const proto::TaskProgram::Dispatch::Cut& cut) {
+  if (!std::ranges::all_of(std::array{cut.latency_ms(), cut.gateway_ms(), cut.link_ms(), cut.server_ms()}, is_dispatch_amount) ||
+      cut.memory_size() > 2)
+    return damaged_program("has invalid terms for a cut");
+  return dispatch::CutTerms{.blocks = cut.blocks(),
+                            .bytes = cut.sent_bytes(),
+                            .latency = Millis(cut.latency_ms()),
+                            .gateway_time = Millis(cut.gateway_ms()),
+                            .link_time = Millis(cut.link_ms()),
+                            .server_time = Millis(cut.server_ms())};
+}
+
+Status read_cuts(const proto::TaskProgram::Dispatch::Cuts& message, HostedDispatch& hosted) {
+  if (message.others().empty()) return {};
+  if (message.others_size() > kHostedCutsMax || message.workers() == 0 || !is_dispatch_amount(message.workers()) ||
+      !is_name(message.gateway()) || !is_name(message.server()))
+    return damaged_program("has invalid cuts");
+  dispatch::RouteCuts& cuts = hosted.first.cuts;
+  cuts = {.gateway = message.gateway(),
+          .server = message.server(),
+          .workers = static_cast<int>(message.workers()),
+          .installs_ahead = message.installs_ahead()};
+  TIDELINE_TRY(cuts.planned, read_cut_terms(message.planned()));
+  for (const auto& from : message.others()) {
+    const std::uint32_t previous = cuts.others.empty() ? 0 : std::max(cuts.planned.blocks, cuts.others.back().blocks);
+    if (from.blocks() <= previous || from.blocks() == cuts.planned.blocks) return damaged_program("has cuts out of order");
+    TIDELINE_TRY(cuts.others.emplace_back(), read_cut_terms(from));
+    HostedCut& cut = hosted.cuts[from.blocks()];
+    cut.name = from.name();
+    TIDELINE_TRY(cut.plan, read_part_plan(from.plan()));
+    for (const auto& memory : from.memory()) cut.memory.push_back({memory.node(), memory.weights(), memory.activations()});
+  }
+  return {};
+}
+
 Result<dispatch::VideoLevels> read_video_levels(const proto::TaskProgram::Dispatch::Video& video) {
   const auto is_level = [](std::uint32_t quantiser) { return quantiser >= kQuantiserMin && quantiser <= kQuantiserMax; };
   if (!is_dispatch_amount(video.income()) || video.quantisers_size() != video.extra_losses_size() ||
@@ -363,6 +431,7 @@ Result<HostedDispatch> read_dispatch(const proto::TaskProgram::Dispatch& message
                                      .fleet = message.fleet()}};
   if (message.deadline_ms() > 0) hosted.contract.deadline = Millis(message.deadline_ms());
   TIDELINE_TRY(hosted.first, read_route_terms(message.first(), 1));
+  TIDELINE_CHECK_OK(read_cuts(message.cuts(), hosted));
   TIDELINE_TRY(hosted.fallback, read_route_terms(message.fallback(), 0));
   for (const auto& video : message.video()) {
     TIDELINE_TRY(hosted.contract.video[video.option()], read_video_levels(video));

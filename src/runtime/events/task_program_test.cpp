@@ -66,6 +66,25 @@ TaskProgram program_with_budget() {
   return program;
 }
 
+TEST(TaskProgram, FurtherCutsReadBackAndAreChecked) {
+  HostedDispatch terms{.fallback = {.share = 0}};
+  terms.first.cuts = {.gateway = "gateway", .server = "server", .workers = 2, .planned = {.blocks = 4}, .installs_ahead = true};
+  for (const std::uint32_t blocks : {2U, 7U}) {
+    terms.first.cuts.others.push_back({blocks, "raw", 900, Millis(60), Millis(30), Millis(20), Millis(10)});
+    terms.cuts[blocks] = {"split", program_with_budget().budget.value().exact, {{"server", 500, 40}}};
+  }
+  EXPECT_EQ(parse_task_program(write_task_program({.dispatch = terms})).value().dispatch, terms);
+  const auto is_refused = [&](void (*damage)(HostedDispatch&)) {
+    HostedDispatch damaged = terms;
+    damage(damaged);
+    return !parse_task_program(write_task_program({.dispatch = damaged}));
+  };
+  EXPECT_TRUE(is_refused([](HostedDispatch& one) { one.first.cuts.planned.blocks = 9; }));
+  EXPECT_TRUE(is_refused([](HostedDispatch& one) { one.first.cuts.workers = 0; }));
+  EXPECT_TRUE(is_refused([](HostedDispatch& one) { one.first.cuts.others.back().link_time = Millis(-1); }));
+  EXPECT_TRUE(is_refused([](HostedDispatch& one) { one.cuts.at(2).plan.parts.clear(); }));
+}
+
 TEST(TaskProgram, AStoredBudgetOpensWhole) {
   const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
   ASSERT_NE(source, nullptr) << "run by ctest";

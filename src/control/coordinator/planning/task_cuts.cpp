@@ -51,8 +51,8 @@ bool is_well_filled(const FleetPlan& plan, const TaskRoute& own, int workers) {
 }
 
 bool keeps_its_cut(const Fleet& site, const FleetTask& task, const TaskRoute& route) {
-  return route.gateway == route.server || task.node || task.max_loss || task.frames.is_on_node() ||
-         has_power_budget(site, route.gateway) || has_power_budget(site, route.server);
+  return route.gateway == route.server || task.node || task.max_loss || has_power_budget(site, route.gateway) ||
+         has_power_budget(site, route.server);
 }
 
 }  // namespace

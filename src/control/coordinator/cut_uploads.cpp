@@ -1,0 +1,128 @@
+#include "control/coordinator/cut_uploads.h"
+
+#include <algorithm>
+#include <atomic>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/guard.h"
+#include "core/base/log.h"
+#include "planning/choose/other_cuts.h"
+#include "planning/choose/placement_text.h"
+#include "runtime/deploy/cut_room.h"
+
+namespace tideline::fleet {
+namespace {
+
+// The other tasks of a new plan start first.
+constexpr int kResultsBeforeCuts = 3;
+// A miss without such a node is the link's, which an upload would only fill further.
+constexpr double kSlowComputeFactor = 1.15;
+// Each holds one segment in memory.
+constexpr int kCutUploadsAtOnce = 2;
+constexpr std::chrono::minutes kCutUploadRetry{5};
+
+struct RunningCutUploads {
+  std::atomic<int> count = 0;
+};
+
+bool shows_slow_node(const RunAnswer& result, const dispatch::RouteCuts& cuts) {
+  const auto is_slow = [&](const std::string& node, Millis planned) {
+    const auto stage = std::ranges::find(result.stages, node, &StageReport::node);
+    return stage != result.stages.end() && planned > Millis(0) && stage->compute > kSlowComputeFactor * planned;
+  };
+  return std::ranges::count(result.stages, cuts.server, &StageReport::node) > 0 &&
+         (is_slow(cuts.server, cuts.planned.server_time) || is_slow(cuts.gateway, cuts.planned.gateway_time));
+}
+
+Result<HostedCut> push_cut(const LoadedModel& loaded, Transport& transport, const Cluster& cluster, const Plan& plan,
+                           const CancelToken& cancel) {
+  ClusterClient client(transport, cluster);
+  const std::vector<CutMemory> memory = memory_of_cut(loaded.chain, plan);
+  TIDELINE_CHECK_OK(check_room_for_cut(client, cluster, memory, cancel));
+  TIDELINE_TRY(const PlanParts pushed, client.push(loaded.model, loaded.chain, plan, cancel));
+  return HostedCut{
+      .name = route_text(cluster, plan),
+      .plan = {.task = "cut", .camera = "cut", .parts = pushed.parts, .roots = pushed.roots, .outputs = pushed.outputs},
+      .memory = memory};
+}
+
+}  // namespace
+
+void CutUploads::follow(const Plan& plan, const Cluster& cluster, HostedDispatch& terms) {
+  dispatch::RouteCuts& cuts = terms.first.cuts;
+  const Millis deadline = terms.contract.deadline.value_or(Millis::max()), period = std::chrono::microseconds(terms.interval_us);
+  std::erase_if(cuts.others, [&](const dispatch::CutTerms& cut) { return cut.latency > deadline || cut.link_time > period; });
+  const MutexLock lock(mutex_);
+  const auto blocks = &dispatch::CutTerms::blocks;
+  if (!upload_ || upload_->plan != plan || !std::ranges::equal(upload_->cuts.others, cuts.others, {}, blocks, blocks)) {
+    if (upload_) upload_->cancel.cancel();
+    upload_ = cuts.others.empty() ? std::nullopt : std::optional(Upload{plan, cluster, cuts});
+  }
+  if (!upload_) return;
+  Upload& upload = *upload_;
+  upload.cuts = cuts;
+  upload.deadline = deadline;
+  upload.offered = upload.done.size();
+  std::erase_if(cuts.others, [&](const dispatch::CutTerms& cut) { return !upload.done.contains(cut.blocks); });
+  terms.cuts = upload.done;
+}
+
+void CutUploads::stop() {
+  const MutexLock lock(mutex_);
+  if (upload_) upload_->cancel.cancel();
+  upload_.reset();
+}
+
+void CutUploads::finish() {
+  stop();
+  pool_.finish();
+}
+
+void CutUploads::note_delivery() {
+  const MutexLock lock(mutex_);
+  if (upload_) upload_->delivered = upload_->offered;
+}
+
+bool CutUploads::has_undelivered() const {
+  const MutexLock lock(mutex_);
+  return upload_ && upload_->delivered < upload_->done.size();
+}
+
+void CutUploads::note_result(const RunAnswer& result, bool follows_drops) {
+  const MutexLock lock(mutex_);
+  if (!upload_ || std::chrono::steady_clock::now() < upload_->begins_at) return;
+  upload_->results = std::min(upload_->results + 1, kResultsBeforeCuts);
+  const bool is_needed = (follows_drops || result.latency > upload_->deadline) && shows_slow_node(result, upload_->cuts);
+  if (upload_->results < kResultsBeforeCuts || (!upload_->cuts.installs_ahead && !is_needed)) return;
+  std::atomic<int>& running = transport_.shared<RunningCutUploads>().count;
+  const auto job = [this, &running, upload = *upload_] {
+    guarded("uploading a cut", [&] { send(upload); });
+    --running;
+  };
+  if (++running <= kCutUploadsAtOnce && pool_.post(job))
+    upload_->begins_at = SteadyTime::max();
+  else
+    --running;
+}
+
+void CutUploads::send(const Upload& upload) {
+  std::map<std::uint32_t, HostedCut> done = upload.done;
+  for (const dispatch::CutTerms& cut : upload.cuts.others) {
+    if (done.contains(cut.blocks)) continue;
+    auto pushed = push_cut(loaded_, transport_, upload.cluster, with_last_cut(upload.plan, cut.blocks, cut.codec), upload.cancel);
+    if (upload.cancel.cancelled()) return;
+    if (pushed)
+      done.emplace(cut.blocks, std::move(*pushed));
+    else if (upload.begins_at == SteadyTime())
+      log(LogLevel::kInfo,
+          fmt::format("task '{}': the cut after {} blocks cannot be uploaded: {}", task_, cut.blocks, pushed.error().message));
+  }
+  const MutexLock lock(mutex_);
+  if (upload.cancel.cancelled()) return;
+  if (done.size() < upload.cuts.others.size()) upload_->begins_at = deadline_in(kCutUploadRetry);
+  upload_->done = std::move(done);
+}
+
+}  // namespace tideline::fleet
