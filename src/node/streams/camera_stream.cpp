@@ -518,8 +518,13 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
 std::optional<SteadyTime> CameraStream::prepare() {
   {
     const std::lock_guard lock(mutex_);
-    if (has_usable_plans()) return std::nullopt;
+    if (has_usable_plans()) {
+      install_at_ = {};
+      return std::nullopt;
+    }
   }
+  // A coordinator may bring a plan during the back-off.
+  if (Clock::now() < install_at_) return std::min(install_at_, Clock::now() + kLook);
   {
     const std::unique_lock changing(change_mutex_, std::try_to_lock);
     // Another thread is installing it.
@@ -536,7 +541,8 @@ std::optional<SteadyTime> CameraStream::prepare() {
       log(LogLevel::kWarning, fmt::format("task '{}' cannot resume: {}", again->request.task, changed.error().message));
   }
   place_.has_news();
-  return Clock::now() + install_backoff_.next();
+  install_at_ = Clock::now() + install_backoff_.next();
+  return Clock::now() + kLook;
 }
 
 void CameraStream::note_retry(const Error& error) {

@@ -144,6 +144,7 @@ class CameraStream {
   std::shared_ptr<Pipeline> crop_pipeline_;  // of a second task, whose `pipeline_` only retries the installation
   // Of the pipeline's source:
   Backoff install_backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  SteadyTime install_at_;
   LogLimit refusal_log_;
 
   ThreadPool pool_;
