@@ -2,14 +2,16 @@
 """Callers move layers to their gateways while the server is full. All nodes take made-up times, far above the real ones."""
 import json
 import re
+import shutil
 import signal
 import unittest
 import urllib.request
 
-from harness import Case, free_port, own_loopback_address, wait_for, write_json
+from harness import BINARY, ROOT, Case, free_port, own_loopback_address, wait_for, write_json
 
 WHOLE_MS, GATEWAY_SLOWDOWN = 300, 4
 ANNOUNCEMENT = "while server is busy, requests may take 'split gateway"
+HAS_CAMERAS = BINARY.with_name("tideline-camera").exists()
 
 
 class SharedServer(Case):
@@ -17,15 +19,20 @@ class SharedServer(Case):
     def setUpClass(cls):
         cls.use_folder()
         cls.tideline("zoo lenet5 -o net.onnx")
-        profile = cls.tideline("profile net.onnx --time 0.1s --codecs none -o json").json()
+        write_json(cls.folder / "net.yaml", {"input": {"size": [32, 32], "channels": "grey"}})
+        shutil.copy(ROOT / "examples/demo/reader.jpg", cls.folder / "line.jpg")
+        profile = cls.tideline("profile net.onnx --input line.jpg --time 0.1s --codecs none -o json").json()
         blocks = [block | {"time_ms": WHOLE_MS / len(profile["blocks"])} for block in profile["blocks"]]
         write_json(cls.folder / "net.json", profile | {"blocks": blocks, "whole_ms": WHOLE_MS, "whole_wall_ms": WHOLE_MS})
 
     def setUp(self):
+        camera = self.new_camera("http", "line.jpg", ROOT / "examples/demo/detector.jpg").start()
+        write_json(self.folder / "cameras.yaml", {"door": camera.address + "/mjpeg"})
+        cameras = ["--cameras", "cameras.yaml"] * HAS_CAMERAS
         slowdowns = {"gateway": GATEWAY_SLOWDOWN, "server": 1.01}
         workers = {"gateway": 4, "server": 1}
         self.nodes = {name: self.new_node(name, "--workers", workers[name], "--slowdown", slowdown, "--slowdown-profile",
-                                          self.folder / "net.json", "--emulation-input").start(has_input=True)
+                                          self.folder / "net.json", "--emulation-input", *cameras).start(has_input=True)
                       for name, slowdown in slowdowns.items()}
         write_json(self.folder / "site.yaml", {
             "version": 2, "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}],
@@ -35,7 +42,8 @@ class SharedServer(Case):
     def test_deeper_cuts_give_the_same_results_and_lose_none_with_their_server(self):
         log, events = self.folder / "run.log", self.folder / "events.jsonl"
         run = self.spawn("run net.onnx --cluster site.yaml --profile net.json --verify -o json --adapt --switch-interval 1h "
-                         "-n 1000000 --in-flight 3 --timeout 120s --events events.jsonl --log-level debug", log="run.log")
+                         "--input line.jpg -n 1000000 --in-flight 3 --timeout 120s --events events.jsonl --log-level debug",
+                         log="run.log")
         wait_for(log.read_text, lambda: log.read_text().count(", cut ") > 4)
         self.assertIn(ANNOUNCEMENT, log.read_text())
         self.assertGreater(self.tideline("status site.yaml -o json").json()["nodes"][1]["load"], 0)
@@ -47,10 +55,19 @@ class SharedServer(Case):
         self.assertEqual((report["failed"], report["verified"]), (0, True))
 
     def test_a_fleet_goes_deeper_on_a_slow_server_and_shows_it(self):
+        self.assertIn(ANNOUNCEMENT, self.run_fleet_until_it_goes_deeper().output)
+
+    @unittest.skipUnless(HAS_CAMERAS, "built without cameras")
+    def test_a_camera_that_its_node_reads_goes_deeper_too(self):
+        self.run_fleet_until_it_goes_deeper(frames={"node_source": "door"})
+        self.assertIn(ANNOUNCEMENT, self.nodes["gateway"].output)
+
+    def run_fleet_until_it_goes_deeper(self, **keys):
         write_json(self.folder / "fleet.yaml", {
-            "version": 1, "cluster": "site.yaml", "models": [{"name": "net", "file": "net.onnx", "profiles": "net.json"}],
+            "version": 1, "cluster": "site.yaml",
+            "models": [{"name": "net", "file": "net.onnx", "input": "line.jpg", "profiles": "net.json"}],
             "tasks": [{"name": "door", "model": "net", "source": "gateway", "rate": "2/s", "deadline": "5s", "tiles": "off",
-                       "allowed_cuts": list(range(6))}]})
+                       "allowed_cuts": list(range(6)), **keys}]})
         host = own_loopback_address()
         address = f"{host}:{free_port(host)}"
         fleet = self.new_command(f"fleet up fleet.yaml --dashboard {address}", ready="control at").start()
@@ -61,7 +78,7 @@ class SharedServer(Case):
                 return re.findall(r'route_results_total{task="door",route="split gateway 0-(\d+)', page.read().decode())
 
         self.assertLess(max(map(int, wait_for(lambda: fleet.output, routes))), 5)
-        self.assertIn(ANNOUNCEMENT, fleet.output)
+        return fleet
 
 
 if __name__ == "__main__":

@@ -17,7 +17,10 @@ namespace {
 
 // The other tasks of a new plan start first.
 constexpr int kResultsBeforeCuts = 3;
-// A miss without such a node is the link's, which an upload would only fill further.
+// A guarantee is at risk for so long after a drop, a standby's result, or a result that has used this share of its slack.
+constexpr std::chrono::seconds kCutRiskTime{10};
+constexpr double kRiskySlackShare = 0.25;
+// A risk without such a node is the link's, which an upload would only fill further.
 constexpr double kSlowComputeFactor = 1.15;
 // Each holds one segment in memory.
 constexpr int kCutUploadsAtOnce = 2;
@@ -32,8 +35,7 @@ bool shows_slow_node(const RunAnswer& result, const dispatch::RouteCuts& cuts) {
     const auto stage = std::ranges::find(result.stages, node, &StageReport::node);
     return stage != result.stages.end() && planned > Millis(0) && stage->compute > kSlowComputeFactor * planned;
   };
-  return std::ranges::count(result.stages, cuts.server, &StageReport::node) > 0 &&
-         (is_slow(cuts.server, cuts.planned.server_time) || is_slow(cuts.gateway, cuts.planned.gateway_time));
+  return is_slow(cuts.server, cuts.planned.server_time) || is_slow(cuts.gateway, cuts.planned.gateway_time);
 }
 
 Result<HostedCut> push_cut(const LoadedModel& loaded, Transport& transport, const Cluster& cluster, const Plan& plan,
@@ -94,8 +96,15 @@ void CutUploads::note_result(const RunAnswer& result, bool follows_drops) {
   const MutexLock lock(mutex_);
   if (!upload_ || std::chrono::steady_clock::now() < upload_->begins_at) return;
   upload_->results = std::min(upload_->results + 1, kResultsBeforeCuts);
-  const bool is_needed = (follows_drops || result.latency > upload_->deadline) && shows_slow_node(result, upload_->cuts);
-  if (upload_->results < kResultsBeforeCuts || (!upload_->cuts.installs_ahead && !is_needed)) return;
+  const dispatch::RouteCuts& cuts = upload_->cuts;
+  const bool has_waited = result.latency - cuts.planned.latency > kRiskySlackShare * (upload_->deadline - cuts.planned.latency);
+  // A gate's result has no stages.
+  const bool is_of_server = std::ranges::count(result.stages, cuts.server, &StageReport::node) > 0;
+  if (follows_drops || has_waited || (!is_of_server && !result.stages.empty()))
+    upload_->at_risk_until = deadline_in(kCutRiskTime);
+  const bool is_needed =
+      is_of_server && shows_slow_node(result, cuts) && std::chrono::steady_clock::now() < upload_->at_risk_until;
+  if (upload_->results < kResultsBeforeCuts || (!cuts.installs_ahead && !is_needed)) return;
   std::atomic<int>& running = transport_.shared<RunningCutUploads>().count;
   const auto job = [this, &running, upload = *upload_] {
     guarded("uploading a cut", [&] { send(upload); });

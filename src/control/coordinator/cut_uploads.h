@@ -43,6 +43,7 @@ class CutUploads {
     std::map<std::uint32_t, HostedCut> done = {};  // by their blocks
     std::size_t offered = 0, delivered = 0;        // of those
     int results = 0;
+    SteadyTime at_risk_until = {};
     SteadyTime begins_at = {};
   };
   void send(const Upload& upload);
