@@ -432,8 +432,9 @@ TEST(SickServer, OneThatStaysSickIsNamedAndDisturbsNoRoute) {
     SCOPED_TRACE(site.story());
     EXPECT_EQ(site.nodes.hosts.at("a")->deployments, deployments);
     EXPECT_LE(site.nodes.rehearsals, 12);
-    EXPECT_THAT(site.first_task().notes,
-                testing::Contains(testing::StartsWith("node 'cloud' is unavailable to it: node cloud: ")));
+    const std::string state =
+        server.foreign_share > 0 ? "has refused its reservation, but offers spare capacity" : "is unavailable to it";
+    EXPECT_THAT(site.first_task().notes, testing::Contains(testing::StartsWith("node 'cloud' " + state + ": node cloud: ")));
     expect_no_harm(fixtures, site);
   }
 }
@@ -446,6 +447,7 @@ TEST(SickServer, CamerasUseWhatAnotherSiteLeavesOfItsReservation) {
   site.restart();
   site.run(100s, kRound);
   for (const auto& [name, host] : site.nodes.hosts) EXPECT_GE(host->on_time, 270) << site.story();
+  EXPECT_THAT(site.first_task().notes, testing::Each(testing::Not(testing::HasSubstr("unavailable"))));
 }
 
 TEST(SickServer, ATaskThatFitsNowhereElseRunsWithoutAReservation) {

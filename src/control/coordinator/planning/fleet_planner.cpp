@@ -421,8 +421,7 @@ Place FleetPlanner::admit(ManagedTask& task, const PlannedSite& planned, const O
   const FleetTaskPlan& plan = assigned.plan;
   const FleetTask& asked = planned.fleet.tasks[index];
   std::string loss = loss_of(wanted_.fleet(), outage, asked);
-  if (loss.empty() && !asked.avoided.empty())
-    loss = fmt::format("node '{}' is unavailable to it", wanted_.node_name(asked.avoided.front()));
+  if (loss.empty() && !asked.avoided.empty()) loss = avoided_node_text(wanted_.fleet(), task, asked.avoided.front());
   assigned.was_admitted = true;
   assigned.is_unreserved = false;
   assigned.rate_share = is_imposed_ ? 1 : asked.rate_hz / task.task.rate_hz;

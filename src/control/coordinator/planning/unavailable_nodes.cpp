@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/refusals.h"
+
 namespace tideline::fleet {
 namespace {
 
@@ -31,6 +33,13 @@ void update_avoided_nodes(const Fleet& site, const FleetProfiles& profiles, Mana
   avoid_unprofiled_nodes(site, profiles, task.task);
 }
 
+std::string avoided_node_text(const Fleet& site, const ManagedTask& task, std::size_t node) {
+  const auto refusal = task.run.refusals.find(node);
+  const bool is_full = refusal != task.run.refusals.end() && is_share_refused(refusal->second.cause);
+  return fmt::format("node '{}' {}", site.cluster.nodes[node].name,
+                     is_full ? "has refused its reservation" : "is unavailable to it");
+}
+
 std::vector<std::string> unavailable_notes(const Fleet& site, const FleetCosts& costs, const ManagedTask& task) {
   std::set<std::size_t> nodes(task.task.avoided.begin(), task.task.avoided.end());
   if (!task.assigned.place)
@@ -41,7 +50,9 @@ std::vector<std::string> unavailable_notes(const Fleet& site, const FleetCosts& 
     const auto refusal = task.run.refusals.find(node);
     const std::optional<Error> cause =
         refusal != task.run.refusals.end() ? refusal->second.cause : costs.failure_of(task.task.model, node);
-    notes.push_back(fmt::format("node '{}' is unavailable to it: {}", site.cluster.nodes[node].name,
+    const bool is_used = cause && is_share_refused(*cause) && task.state() == TaskState::kRunning &&
+                         std::ranges::count(task.run.deployed.nodes, node) > 0;
+    notes.push_back(fmt::format("{}{}: {}", avoided_node_text(site, task, node), is_used ? ", but offers spare capacity" : "",
                                 cause ? printable(cause->message, kCauseBytesMax) : "the model has not been profiled there yet"));
   }
   return notes;
