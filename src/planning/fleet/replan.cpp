@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/hash.h"
 #include "planning/fleet/fewer_bytes.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
@@ -419,15 +420,9 @@ Service service_of(const Replanned& planned, std::size_t task, double full_rate_
 }  // namespace
 
 std::string equality_key(const Fleet& site, const FleetTask& task, double full_rate_hz) {
-  std::string key = fmt::format("{} {} {} {} {} {} {}", site.models[full_model_of(site, task.model)].name, full_rate_hz,
-                                task.deadline.count(), task.priority, task.min_accuracy.value_or(-1), task.keep_on_source,
-                                task.node ? site.cluster.nodes[*task.node].name : "");
-  key += fmt::format(" {} {} {} {} {}", task.via.value_or(""), static_cast<int>(task.frames.kind), task.codec, task.drop,
-                     task.max_loss.value_or(0));
-  for (const std::size_t node : task.avoided) key += fmt::format(" -{}", node);
-  for (const std::uint32_t blocks : task.allowed_cuts) key += fmt::format(" @{}", blocks);
-  for (const FleetSource& source : task.sources) key += fmt::format(" {} {}", source.node, source.share);
-  return key;
+  FleetTask asked = task;
+  asked.rate_hz = full_rate_hz;
+  return site.models[full_model_of(site, task.model)].name + " " + sha256(task_key(asked, EqualIn::kSettings)).hex();
 }
 
 bool is_worth_switching(const Replanned& present, const Replanned& next, const std::vector<TaskHistory>& history,

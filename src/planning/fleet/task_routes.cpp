@@ -102,6 +102,23 @@ std::vector<SitePath> paths_to_pin(const Cluster& cluster, const FleetTask& task
   return paths;
 }
 
+template <class T>
+void append_to_key(std::string& key, const T& value) {
+  if constexpr (std::is_scalar_v<T>) {
+    key.append(reinterpret_cast<const char*>(&value), sizeof value);
+  } else if constexpr (requires { value.has_value(); }) {
+    append_to_key(key, value.has_value());
+    if (value) append_to_key(key, *value);
+  } else if constexpr (requires { value.size(); }) {
+    append_to_key(key, value.size());
+    for (const auto& item : value) append_to_key(key, item);
+  } else {
+    const auto& [first, second] = value;
+    append_to_key(key, first);
+    append_to_key(key, second);
+  }
+}
+
 }  // namespace
 
 FleetTask on_route(const Fleet& fleet, const FleetTask& task, const TaskRoute& route) {
@@ -285,29 +302,24 @@ double rate_on(const FleetTask& task, const TaskPlacement& placement, const Task
   return task.rate_hz * task.sources[route.source].share / spacing_of(placement, route);
 }
 
-TaskKind kind_of(const FleetTask& task) {
-  TaskKind kind{.model = task.model,
-                .sources = {},
-                .node = task.node,
-                .via = task.via,
-                .numbers = {task.rate_hz, task.time_left().count(), task.tolerance, video_bytes(task)},
-                .keep_on_source = task.keep_on_source,
-                .codec = codec_key(task),
-                .tiles = task.allows_tiles ? "auto" : "off",
-                .frames = task.frames.kind,
-                .devices = task.devices,
-                .camera = task.camera,
-                .avoided = task.avoided,
-                .is_on_node = task.frames.is_on_node(),
-                .allowed_cuts = task.allowed_cuts};
-  if (task.forced_tiling) kind.tiles = tiles_word(*task.forced_tiling);
-  if (task.parties) kind.tiles = "private " + task.parties->server + " " + task.parties->dealer;
-  if (task.stealing) {
-    kind.tiles += " to " + task.stealing->gateway;
-    for (const std::string& node : task.stealing->nodes) kind.tiles += " " + node;
-  }
-  for (const FleetSource& source : task.sources) kind.sources.emplace_back(source.node, source.share);
-  return kind;
+std::string task_key(const FleetTask& task, EqualIn respect) {
+  // A new member of FleetTask does not compile until it is named here. Add it below if it can change a plan.
+  const auto& [name, model, sources, rate_hz, deadline, priority, keep_on_source, drop, codec, tolerance, frames, answers,
+               devices, devices_take, node_sinks, has_image_gates, allows_tiles, forced_tiling, node, tiled, camera, min_accuracy,
+               zones, has_state, window_hz, then, stealing, via, max_leakage, avoided, leakage_file, parties, exit, max_loss,
+               lossy, keeps_only_for_noise, may_follow, allowed_cuts, kept_layer, allowed_layers, classes] = task;
+  const auto& [width, height, is_scaled, jpeg_bytes] = camera.format;
+  std::string key;
+  const auto add = [&](const auto&... values) { (append_to_key(key, values), ...); };
+  add(sources, rate_hz, (respect == EqualIn::kKind ? task.time_left() : deadline).count(), keep_on_source, allowed_cuts);
+  if (respect == EqualIn::kDemand) return key;
+  add(node, via, frames.kind, avoided);
+  if (respect == EqualIn::kSettings)
+    add(priority, min_accuracy, codec, drop, max_loss.value_or(0));
+  else
+    add(model, codec_key(task), tolerance, video_bytes(task), frames.is_on_node(), devices, width, height, is_scaled, jpeg_bytes,
+        camera.decoding, allows_tiles, forced_tiling ? tiles_word(*forced_tiling) : "", stealing, parties);
+  return key;
 }
 
 }  // namespace tideline::fleet

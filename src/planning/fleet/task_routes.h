@@ -77,24 +77,14 @@ double spacing_of(const TaskPlacement& placement, const TaskRoute& route);
 // Requests per second on one route of the placement.
 double rate_on(const FleetTask& task, const TaskPlacement& placement, const TaskRoute& route);
 
-// Tasks of one kind have the same routes, and take the same on them.
-struct TaskKind {
-  std::size_t model = 0;
-  std::vector<std::pair<std::size_t, double>> sources;
-  std::optional<std::size_t> node;
-  std::optional<std::string> via;
-  std::tuple<double, double, double, double> numbers;  // rate, time left, tolerance, video bytes
-  std::uint32_t keep_on_source = 0;
-  std::string codec;
-  std::string tiles;
-  FrameOrigin::Kind frames{};
-  std::vector<std::size_t> devices;
-  TaskCamera camera;
-  std::vector<std::size_t> avoided;
-  bool is_on_node = false;
-  std::vector<std::uint32_t> allowed_cuts;
-  auto operator<=>(const TaskKind&) const = default;
+enum class EqualIn : std::uint8_t {
+  kDemand,    // An online policy's admission of one task holds for the other, given the same model.
+  kSettings,  // A user would call them equal, given the same model and whatever has been measured of their cameras.
+  kKind,      // They have the same routes, and take the same on them.
 };
-TaskKind kind_of(const FleetTask& task);
+// The only definition of equal tasks: they have the same key. Its bytes are neither text nor a stored format.
+std::string task_key(const FleetTask& task, EqualIn respect);
+using TaskKind = std::string;
+inline TaskKind kind_of(const FleetTask& task) { return task_key(task, EqualIn::kKind); }
 
 }  // namespace tideline::fleet

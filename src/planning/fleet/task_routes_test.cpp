@@ -263,5 +263,31 @@ TEST(FleetFile, TasksShareTheirListOfSinks) {
   EXPECT_EQ(fleet->answers.size(), 1U);
 }
 
+TEST(TaskKey, AMemberSetsTasksApartOnlyWhereItMatters) {
+  using enum EqualIn;
+  FleetTask task;
+  // Since the previous call.
+  auto differences = [&, before = task]() mutable {
+    std::vector respects{kDemand, kSettings, kKind};
+    std::erase_if(respects, [&](EqualIn respect) { return task_key(task, respect) == task_key(before, respect); });
+    before = task;
+    return respects;
+  };
+  task.name = "door";
+  EXPECT_THAT(differences(), ElementsAre());
+  task.allowed_cuts = {0};
+  EXPECT_THAT(differences(), ElementsAre(kDemand, kSettings, kKind));
+  task.via = "";
+  EXPECT_THAT(differences(), ElementsAre(kSettings, kKind)) << "the direct link, instead of any path";
+  task.priority = 1;
+  EXPECT_THAT(differences(), ElementsAre(kSettings));
+  task.camera.format.height = 480;
+  EXPECT_THAT(differences(), ElementsAre(kKind));
+  for (const PrivateParties& parties : {PrivateParties{"a", "bc"}, PrivateParties{"ab", "c"}}) {
+    task.parties = parties;
+    EXPECT_THAT(differences(), ElementsAre(kKind));
+  }
+}
+
 }  // namespace
 }  // namespace tideline::fleet

@@ -46,11 +46,6 @@ double reserved_by(const std::vector<TaskRunner::SourcePlan>& ways) {
   return total;
 }
 
-bool has_same_demand(const FleetTask& a, const FleetTask& b) {
-  return a.sources == b.sources && a.rate_hz == b.rate_hz && a.deadline == b.deadline && a.keep_on_source == b.keep_on_source &&
-         a.allowed_cuts == b.allowed_cuts;
-}
-
 }  // namespace
 
 FleetPlanner::FleetPlanner(const WantedFleet& wanted, const FleetCosts& costs, SiteHealth& health, SiteSpeed& speed,
@@ -283,7 +278,8 @@ void FleetPlanner::inherit_admission(const ManagedTask& previous, ManagedTask& n
   next.assigned.was_admitted = previous.assigned.was_admitted && (is_lowered || next.task.rate_hz <= previous.task.rate_hz);
   if (next.task.sources == previous.task.sources) next.assigned.refused_video = previous.assigned.refused_video;
   // An online policy's refusal is final, so a task that it has admitted arrives again only with another demand.
-  if (online_.decides() && previous.assigned.home && has_same_model && has_same_demand(previous.task, next.task)) {
+  if (online_.decides() && previous.assigned.home && has_same_model &&
+      task_key(previous.task, EqualIn::kDemand) == task_key(next.task, EqualIn::kDemand)) {
     next.assigned.verdict = previous.assigned.verdict;
     next.assigned.home = previous.assigned.home;
   }
