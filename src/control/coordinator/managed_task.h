@@ -46,6 +46,9 @@ struct TaskAssignment {
   bool lacks_capacity = false;          // as in TaskView
   PolicyVerdict verdict;                // OnlineAdmission sets it, together with the first `home`.
   RefusedVideo refused_video;           // The task's lossy options lack it. The deployer clears it when a node restarts.
+
+  // Those to which the task returns when the site has recovered.
+  const TaskPlacement& usual_routes() const { return home ? *home : plan.routes; }
 };
 
 // One attempt to install a place, which runs on a thread of the deployer.

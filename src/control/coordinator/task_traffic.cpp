@@ -1,6 +1,7 @@
 #include "control/coordinator/task_traffic.h"
 
 #include <algorithm>
+#include <ranges>
 #include <span>
 #include <utility>
 
@@ -25,11 +26,17 @@ constexpr Millis kReceiveTimeMin{5};
 
 void TaskTraffic::expect(std::map<std::string, Expected> by_node) {
   const std::lock_guard lock(mutex_);
+  if (!std::ranges::equal(std::views::keys(expected_), std::views::keys(by_node))) detour_.reset();
   expected_ = std::move(by_node);
+  is_changing_ = false;
   since_ = clock_.now();
   if (!expected_.empty()) heard_ = since_;
   recent_.clear();
-  on_standby_since_.reset();
+}
+
+void TaskTraffic::expect_change() {
+  const std::scoped_lock lock(mutex_);
+  is_changing_ = true;
 }
 
 void TaskTraffic::count(std::optional<Millis> overdue) {
@@ -52,52 +59,47 @@ void TaskTraffic::add_loss(const SiteResource& resource, Millis time) {
 void TaskTraffic::answered(Millis latency, Millis deadline, const RunAnswer& answer) {
   const std::lock_guard lock(mutex_);
   heard_ = clock_.now();
-  if (latency > deadline)
-    missed_at_ = heard_;
-  else
-    on_time_at_.push_back(heard_);
+  if (latency <= deadline) on_time_at_.push_back(heard_);
   if (on_time_at_.size() > kRecentResults) on_time_at_.pop_front();
+  if (expected_.empty() || answer.stages.empty()) return;
   Millis on_nodes{0};
   for (const StageReport& stage : answer.stages) on_nodes += stage.compute;
-  const auto has_server = [&](const auto& stages) { return std::ranges::count(stages, server_, &StageReport::node) > 0; };
-  if (has_server(answer.stages) || has_server(answer.overtaken))
-    missed_server_.reset();
-  else if (on_nodes > Millis(0) && answer.ending == 0 && answer.caches.empty())
-    note_missed_server();
-  // It may have run under the previous plan. A frame that has waited since then still counts, once it cannot have.
-  const Millis age = clock_.now() - since_;
-  if (expected_.empty() || answer.stages.empty() || age < std::min(latency, std::max(answer.latency, on_nodes) + deadline))
-    return;
-  count(latency - deadline);
-  measure(answer.overtaken);
-  const bool has_reached_end = std::ranges::any_of(answer.stages, [&](const StageReport& stage) {
+  const auto is_end = [&](const StageReport& stage) {
     return expected_.contains(stage.node) && expected_.at(stage.node).is_last;
-  });
+  };
+  const bool has_reached_end = std::ranges::any_of(answer.stages, is_end);
+  const bool has_ended_early = answer.ending > 0 || !answer.caches.empty();
+  if (has_reached_end) detour_.reset();
+  if (!has_reached_end && !has_ended_early && on_nodes > Millis(0)) extend_detour();
+  if (detour_ && std::ranges::any_of(answer.overtaken, is_end)) detour_->unanswered = Millis(0);
+  // It may have run under the previous plan. A frame that has waited since then still counts, once it cannot have.
+  if (heard_ - since_ < std::min(latency, std::max(answer.latency, on_nodes) + deadline)) return;
+  count(latency - deadline);
+  if (is_changing_) return;
+  measure(answer.overtaken);
   // A standby on a server that the plan has left. measure() tells apart only the routes of a divided task.
   const auto is_divided = [](const auto& node) { return node.second.by_route.size() > 1; };
   const StageReport& last = answer.stages.back();
   if (last.compute > Millis(0) && !expected_.contains(last.node) && std::ranges::none_of(expected_, is_divided)) return;
-  if (has_reached_end) on_standby_since_.reset();
-  if (answer.ending > 0 || !answer.caches.empty()) return;
+  if (has_ended_early) return;
   if (has_reached_end) return measure(answer.stages, &answer.origin.variant);
   ++from_standby_;
-  if (!on_standby_since_) on_standby_since_ = heard_;
 }
 
-void TaskTraffic::note_missed_server() {
+void TaskTraffic::extend_detour() {
   const SteadyTime now = clock_.now();
-  if (!server_.empty()) missed_server_ = {missed_server_ ? missed_server_->first : now, now};
+  const Millis more = now - std::exchange(detour_end_, now);
+  detour_ = detour_ ? Detour{detour_->length + more, detour_->unanswered + more} : Detour();
 }
 
-Millis TaskTraffic::time_without(const std::string& server) {
+std::optional<TaskTraffic::Detour> TaskTraffic::detour() const {
   const std::scoped_lock lock(mutex_);
-  if (std::exchange(server_, server) != server) missed_server_.reset();
-  return missed_server_ ? Millis(missed_server_->second - missed_server_->first) : Millis(0);
+  return detour_;
 }
 
-std::optional<Millis> TaskTraffic::time_on_standby() const {
+void TaskTraffic::forget_detour() {
   const std::scoped_lock lock(mutex_);
-  return on_standby_since_ ? std::optional(Millis(heard_ - *on_standby_since_)) : std::nullopt;
+  detour_.reset();
 }
 
 void TaskTraffic::measure_uplink(std::uint32_t index, const Link& link, const StageReport& sender, const StageReport& receiver) {
@@ -145,14 +147,9 @@ void TaskTraffic::measure(const std::vector<StageReport>& stages, const std::str
 
 void TaskTraffic::timed_out() {
   const std::lock_guard lock(mutex_);
-  note_missed_server();
-  missed_at_ = clock_.now();
-  if (!expected_.empty()) count(std::nullopt);
-}
-
-bool TaskTraffic::has_missed_within(Millis time) const {
-  const std::scoped_lock lock(mutex_);
-  return missed_at_ && clock_.now() - *missed_at_ <= time;
+  if (expected_.empty()) return;
+  extend_detour();
+  count(std::nullopt);
 }
 
 double TaskTraffic::on_time_hz() const {

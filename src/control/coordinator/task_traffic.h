@@ -28,6 +28,11 @@ class TaskTraffic {
     // Replaces `compute` where routes differ in it: by a result's variant, and by whether it ends on this node.
     std::map<std::pair<std::string, bool>, Millis> by_route = {};
   };
+  // The latest requests have all ended without a result of a planned route: on a standby, or with none.
+  struct Detour {
+    Millis length{0};
+    Millis unanswered{0};  // its last part, in which not even a result that a standby had overtaken has arrived
+  };
   struct Summary {
     std::uint64_t from_standby = 0;                  // results
     std::map<SiteResource, Millis> mean_delay = {};  // beyond the times of the profile and the cluster file
@@ -35,26 +40,24 @@ class TaskTraffic {
 
   explicit TaskTraffic(const MonotonicClock& clock = real_clock()) : clock_(clock) {}
 
-  // The task runs under a new plan. By the name of the node; empty: the plan is changing, or has no such prediction.
+  // The task runs under a new plan. By the name of the node; empty: it has no such prediction.
   void expect(std::map<std::string, Expected> by_node);
+  // The plan is changing, so until the next one results measure nothing. Misses still count.
+  void expect_change();
   void answered(Millis latency, Millis deadline, const RunAnswer& answer);
   // Or a frame within its guarantee was dropped.
   void timed_out();
 
   // Two of the last ten requests under this plan were.
   bool is_late() const;
-  // Whether a request was late or dropped in that time, also during a deployment.
-  bool has_missed_within(Millis time) const;
   // Over its last three results on time, and up to now.
   double on_time_hz() const;
   // Whether the timings of those requests show that they have lost their time on the link, or elsewhere. Nothing: they cannot
   // tell.
   std::optional<bool> is_delayed_by(const SiteResource& link) const;
-  // For how long all results have come from a standby. Nothing: the last one has not.
-  std::optional<Millis> time_on_standby() const;
-  // For how long requests have ended without a result of that server, across deployments. The count starts again when the name
-  // changes; an empty one stops it.
-  Millis time_without(const std::string& server);
+  // It outlasts a deployment on the same nodes, since a server that fails requests causes one after another.
+  std::optional<Detour> detour() const;
+  void forget_detour();
   // Since the last result, the last new plan or resume().
   Millis silence() const;
   // The task has not been expected to have results until now.
@@ -73,7 +76,7 @@ class TaskTraffic {
   };
 
   // These require mutex_. Measurements belong to the request that was counted last.
-  void note_missed_server();
+  void extend_detour();
   void count(std::optional<Millis> overdue);
   void measure(const std::vector<StageReport>& stages, const std::string* variant = nullptr);
   void measure_uplink(std::uint32_t index, const Link& link, const StageReport& sender, const StageReport& receiver);
@@ -84,13 +87,12 @@ class TaskTraffic {
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::map<std::string, Expected> expected_;
+  bool is_changing_ = false;
   SteadyTime since_{};
   SteadyTime heard_ = clock_.now();
   std::deque<SteadyTime> on_time_at_;
-  std::optional<SteadyTime> missed_at_;
-  std::optional<SteadyTime> on_standby_since_;
-  std::string server_;
-  std::optional<std::pair<SteadyTime, SteadyTime>> missed_server_;  // the first and the last time in a row
+  std::optional<Detour> detour_;
+  SteadyTime detour_end_{};
   std::deque<Request> recent_;
   std::vector<adapt::Sample> samples_;
   std::map<SiteResource, Millis> carried_;

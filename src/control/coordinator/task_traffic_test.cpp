@@ -18,6 +18,33 @@ TEST(TaskTraffic, EachRouteOfADividedTaskMeasuresItsGateway) {
               testing::ElementsAre(testing::Field(&adapt::Sample::value, 2), testing::Field(&adapt::Sample::value, 4)));
 }
 
+TEST(TaskTraffic, MissesCountThroughADeploymentAndADetourEndsWithAPlannedResultOrOtherNodes) {
+  using testing::FieldsAre, testing::Optional;
+  ManualClock clock;
+  TaskTraffic traffic(clock);
+  const std::vector<StageReport> standby{{.node = "gateway", .compute = Millis(400)}},
+      planned{{.node = "server", .compute = Millis(400)}};
+  const auto deploy = [&](const std::string& server) { traffic.expect({{server, {.compute = Millis(100), .is_last = true}}}); };
+  const auto answer = [&](const std::vector<StageReport>& stages, const std::vector<StageReport>& overtaken = {}) {
+    clock.advance(std::chrono::seconds(1));
+    traffic.answered(Millis(500), Millis(450), {.outputs = {}, .stages = stages, .overtaken = overtaken});
+  };
+  deploy("server");
+  traffic.timed_out();
+  traffic.expect_change();
+  answer(standby, planned);
+  EXPECT_TRUE(traffic.is_late());
+  EXPECT_TRUE(traffic.take_samples().empty());
+  deploy("server");
+  answer(standby);
+  EXPECT_THAT(traffic.detour(), Optional(FieldsAre(Millis(2000), Millis(1000))));
+  answer(planned);
+  EXPECT_FALSE(traffic.detour());
+  answer(standby);
+  deploy("other");
+  EXPECT_FALSE(traffic.detour());
+}
+
 // By the plan a request takes 100 ms on the gateway, 120 ms on the uplink and 20 ms on the server.
 class OffloadedTraffic : public testing::Test {
  protected:

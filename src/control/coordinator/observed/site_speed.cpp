@@ -54,9 +54,13 @@ bool is_out(const Outage& outage, const SiteResource& link) {
   return outage.links.contains(link) || outage.nodes.contains(link.to);
 }
 
-// The routes to which the task returns when the site has recovered.
-const TaskPlacement& usual_routes(const ManagedTask& task) {
-  return task.assigned.home ? *task.assigned.home : task.assigned.plan.routes;
+// Those on which its guarantee rests. Until a deployment has ended, they are the previous plan's, without their cuts.
+TaskPlacement running_routes(const ManagedTask& task) {
+  if (!task.run.runner || task.run.life.phase == lifecycle::Phase::kRunning) return task.assigned.plan.routes;
+  TaskPlacement routes;
+  for (const TaskRunner::SourcePlan& way : task.run.deployed.ways)
+    if (way.terms.share > 0 && !way.plan.tiling) routes.push_back({way.source, way.path.gateway, way.path.server});
+  return routes;
 }
 
 }  // namespace
@@ -153,7 +157,6 @@ SiteReport SiteSpeed::make_report() {
   for (const auto& task : wanted_.tasks()) {
     if (task->is_removed) continue;
     if (!task->assigned.place && task->state() == TaskState::kDown) report.has_stopped_tasks = true;
-    add_starved_links(*task, report);
     if (add_shortfall(*task, report)) stalled.push_back(task.get());
     if (!takes_samples) continue;
     add_samples(task->io.traffic->take_samples(), true, report);
@@ -185,26 +188,29 @@ void SiteSpeed::add_samples(const std::vector<adapt::Sample>& samples, bool is_t
   }
 }
 
-// Returns whether one of the task's nodes may be stuck.
+// A task that misses its guarantee blames the lanes of its routes. Returns whether one of its nodes may be stuck.
 bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
-  const TaskTraffic& traffic = *task.io.traffic;
-  const TaskPlacement& routes = task.assigned.plan.routes;
-  if (std::ranges::any_of(routes, [&](const TaskRoute& route) { return data_budget_.has_held(route.gateway, route.server); }))
-    return false;
+  TaskTraffic& traffic = *task.io.traffic;
+  const TaskPlacement routes = running_routes(task);
+  const bool is_held =
+      std::ranges::any_of(routes, [&](const TaskRoute& route) { return data_budget_.has_held(route.gateway, route.server); });
+  if (is_held || !task.run.runner || !task.has_second_route()) traffic.forget_detour();
+  if (is_held) return false;
   const bool has_stalled = is_stalled(task);
-  // A deployment takes time, and its segments fill the link.
-  const bool is_late = task.run.runner && task.assigned.place && !task.run.is_moving() && (has_stalled || traffic.is_late());
-  const std::optional<Millis> on_standby = task.assigned.place ? traffic.time_on_standby() : std::nullopt;
-  if (!has_stalled && !is_late && !on_standby) return false;
-  const bool stays_on_standby = on_standby >= std::max(report.switch_interval, kStandbyTimeMin);
-  const auto shortfall_on = [&](const SiteResource& resource, const TaskRoute& route) {
-    if (!task.has_second_route()) return Shortfall::kUnbridged;
-    return is_late && resource.to != route.gateway && is_starved(task, route.gateway) ? Shortfall::kStarved : Shortfall::kBridged;
-  };
+  const bool misses = task.run.runner && task.assigned.place && (has_stalled || traffic.is_late());
+  const bool starves = misses && task.has_second_route() && is_starved(task);
+  // A deployment takes time, and its segments fill the link. Over a bad link it takes longer than a starved task can wait.
+  const bool is_late = starves || (misses && !task.run.is_moving());
+  const auto detour = task.run.attempt ? std::nullopt : traffic.detour();
+  if (!has_stalled && !is_late && !detour) return false;
+  const bool stays_on_standby = detour && detour->length >= std::max(report.switch_interval, kStandbyTimeMin);
+  const Shortfall shortfall = task.has_second_route() ? Shortfall::kBridged : Shortfall::kUnbridged;
   for (const TaskRoute& route : routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {
+      // An edit may have removed a link of the previous plan.
+      if (resource.is_link() && link_between(wanted_.cluster(), resource.from, resource.to) == SitePath::kNoLink) continue;
       LaneReport& lane = report.lanes[resource];
-      lane.shortfall = std::max(lane.shortfall, shortfall_on(resource, route));
+      lane.shortfall = std::max(lane.shortfall, starves && resource.to != route.gateway ? Shortfall::kStarved : shortfall);
       if (!resource.is_link()) {
         if (resource.to == route.server && !task.has_second_route() && !lane.runs_late_frames)
           lane.runs_late_frames = health_.runs_late_frames(task.task, route);
@@ -221,24 +227,7 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
       lane.is_blamed = lane.is_blamed || (is_cause && !is_behind_backlog);
       probe_sources_[resource] = task.task.sources[route.source].node;
     }
-  return has_stalled || (stays_on_standby && on_standby >= kStallFactor * task.task.deadline);
-}
-
-// A deployment over a bad link takes long, and the task depends on its previous routes meanwhile.
-void SiteSpeed::add_starved_links(const ManagedTask& task, SiteReport& report) {
-  if (!task.run.runner || !task.assigned.place || task.run.life.phase == lifecycle::Phase::kRunning || !task.has_second_route() ||
-      !task.io.traffic->has_missed_within(task.result_interval()))
-    return;
-  for (const TaskRunner::SourcePlan& way : task.run.deployed.ways) {
-    const SiteResource link{way.path.gateway, way.path.server};
-    if (!link.is_link() || way.terms.share <= 0 || !is_starved(task, link.from) || data_budget_.has_held(link.from, link.to) ||
-        link_between(wanted_.cluster(), link.from, link.to) == SitePath::kNoLink)
-      continue;
-    LaneReport& lane = report.lanes[link];
-    lane.shortfall = Shortfall::kStarved;
-    lane.is_blamed = true;
-    probe_sources_[link] = way.path.source;
-  }
+  return has_stalled || (stays_on_standby && detour->length >= kStallFactor * task.task.deadline);
 }
 
 bool SiteSpeed::is_stalled(const ManagedTask& task) const {
@@ -263,8 +252,8 @@ void SiteSpeed::add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, 
                                compute_on(known, as_planned(known.site, *task), route, node).count() / 1e3;
   const auto has_standby_results = [&](std::size_t gateway, Millis within) {
     return std::ranges::any_of(wanted_.tasks(), [&](const auto& task) {
-      return std::ranges::count(task->assigned.plan.routes, gateway, &TaskRoute::gateway) > 0 &&
-             task->io.traffic->time_on_standby() && task->io.traffic->silence() < within;
+      return std::ranges::count(task->assigned.plan.routes, gateway, &TaskRoute::gateway) > 0 && task->io.traffic->detour() &&
+             task->io.traffic->silence() < within;
     });
   };
   for (const ManagedTask* task : stalled)
@@ -274,8 +263,8 @@ void SiteSpeed::add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, 
         if (lane == state_.lanes.end() || lane->second.short_for < kShortfallIntervals * report.switch_interval) continue;
         const TaskTraffic& traffic = *task->io.traffic;
         // The results of a standby say nothing about the server.
-        const Millis on_standby = node == route.server ? traffic.time_on_standby().value_or(Millis(0)) : Millis(0);
-        const Millis silence = traffic.silence() + on_standby;
+        const auto detour = node == route.server ? traffic.detour() : std::nullopt;
+        const Millis silence = std::max(traffic.silence(), detour ? detour->length : Millis(0));
         // A node behind a silent link has only a load from before the silence. Probes are stamped with the real clock.
         const auto status = health_.probes().status(node, real_clock().now() - std::chrono::duration_cast<Nanos>(silence / 2));
         const Millis compute = compute_on(known, as_planned(known.site, *task), route, node);
@@ -322,7 +311,7 @@ void SiteSpeed::choose_node_trials() {
   std::map<std::size_t, SiteProbes::NodeTrial> trials;
   for (const auto& task : wanted_.tasks()) {
     if (task->is_removed) continue;
-    for (const TaskRoute& route : usual_routes(*task)) {
+    for (const TaskRoute& route : task->assigned.usual_routes()) {
       if (std::ranges::any_of(resources_on(task->task, route), is_down) || data_budget_.holds(route.gateway, route.server))
         continue;
       for (const std::size_t node : {route.gateway, route.server}) {

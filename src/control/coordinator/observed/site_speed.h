@@ -39,14 +39,13 @@ class SiteSpeed {
   double slowdown_of(std::size_t node) const;
   // Those whose tasks are falling short.
   const SlowNodes& slow_nodes() const { return slow_nodes_; }
-  bool is_starved(const ManagedTask& task, std::size_t gateway) const { return starvation_.is_starved(task, gateway); }
+  bool is_starved(const ManagedTask& task) const { return starvation_.is_starved(task); }
   const DataBudget& data_budget() const { return data_budget_; }
 
  private:
   SiteReport make_report();
   void add_samples(const std::vector<adapt::Sample>& samples, bool is_traffic, SiteReport& report) const;
   bool add_shortfall(const ManagedTask& task, SiteReport& report);
-  void add_starved_links(const ManagedTask& task, SiteReport& report);
   bool is_stalled(const ManagedTask& task) const;
   void add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, SiteReport& report) const;
   void find_slow_nodes();

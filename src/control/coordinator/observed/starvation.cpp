@@ -38,16 +38,18 @@ void Starvation::add(const ManagedTask& task) {
   }
 }
 
-bool Starvation::is_starved(const ManagedTask& task, std::size_t gateway) const {
+bool Starvation::is_starved(const ManagedTask& task) const {
   std::map<std::size_t, double> own;
   add_reserved_runs(task, own);
-  const auto reserved = reserved_cores_.find(gateway);
-  if (reserved == reserved_cores_.end() || reserved->second - own[gateway] <= kHarmlessShare) return false;
-  double load = 0;
-  if (const auto demand = demand_.find(gateway); demand != demand_.end())
-    for (const auto& [priority, part] : demand->second)
-      if (priority >= task.task.priority) load += part;
-  return task.io.traffic->on_time_hz() < kStarvedRateShare * task.task.rate_hz / std::max(1.0, load);
+  return std::ranges::any_of(task.assigned.plan.routes, [&](const TaskRoute& route) {
+    const auto reserved = reserved_cores_.find(route.gateway);
+    if (reserved == reserved_cores_.end() || reserved->second - own[route.gateway] <= kHarmlessShare) return false;
+    double load = 0;
+    if (const auto demand = demand_.find(route.gateway); demand != demand_.end())
+      for (const auto& [priority, part] : demand->second)
+        if (priority >= task.task.priority) load += part;
+    return task.io.traffic->on_time_hz() < kStarvedRateShare * task.task.rate_hz / std::max(1.0, load);
+  });
 }
 
 }  // namespace tideline::fleet

@@ -12,7 +12,7 @@ namespace tideline::fleet {
 class Starvation {
  public:
   void add(const ManagedTask& task);
-  bool is_starved(const ManagedTask& task, std::size_t gateway) const;
+  bool is_starved(const ManagedTask& task) const;  // on any of its gateways
 
  private:
   // By gateway:

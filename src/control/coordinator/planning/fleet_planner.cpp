@@ -88,7 +88,7 @@ bool FleetPlanner::runs_late_frames(const ManagedTask& task, const TaskPlacement
 
 // Lowered tasks send more than their guarantees, which only a queue that knows deadlines turns into results.
 bool FleetPlanner::shares_slow_server(const Outage& outage, const ManagedTask& task) const {
-  const TaskPlacement& routes = task.assigned.home ? *task.assigned.home : task.assigned.plan.routes;
+  const TaskPlacement& routes = task.assigned.usual_routes();
   const auto has_slow_server = [&](const TaskRoute& route) {
     return route.server != route.gateway && outage.slow.contains(SiteResource::engine(route.server));
   };

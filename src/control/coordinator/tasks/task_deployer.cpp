@@ -219,7 +219,7 @@ void TaskDeployer::deploy(ManagedTask& task, const lifecycle::State& before) {
       return;
     }
   task.io.is_paused = false;
-  task.io.traffic->expect({});
+  task.io.traffic->expect_change();
   TaskRun& run = task.run;
   const ExecutionOptions& options = wanted_.setup().execution;
   const SiteFacts facts = speed_.facts();
@@ -301,7 +301,6 @@ TaskDeployer::Results TaskDeployer::take_results() {
   for (const auto& task : wanted_.tasks()) {
     if (refusals_.follow(*task)) results.has_available_node = true;
     std::optional<Error> error = uploads_.take_outcome(*task);
-    if (!error) error = refusals_.check_upload(*task);
     if (!error) error = refusals_.check_server(*task);
     if (error && task->assigned.place)
       results.failures.push_back(

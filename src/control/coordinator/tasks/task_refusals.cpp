@@ -151,14 +151,18 @@ std::optional<std::size_t> TaskRefusals::sole_server(const ManagedTask& task) co
 std::optional<Error> TaskRefusals::check_server(ManagedTask& task) {
   std::optional<NodeRefusal>& check = task.run.server_check;
   const std::optional<std::size_t> server = sole_server(task);
-  const Millis without = task.io.traffic->time_without(server ? wanted_.node_name(*server) : "");
-  const bool is_starved =
-      server && (without >= kUnreservedTimeMax || task.io.traffic->silence() >= kSilentIntervals * task.result_interval()) &&
-      speed_.is_starved(task, task.assigned.plan.routes.front().gateway);
-  if (without < kServerCheckDelay && !is_starved) {
+  const bool awaits_model = task.assigned.place && task.run.awaits_upload() && task.run.upload->needs_local;
+  const auto detour = server ? task.io.traffic->detour() : std::nullopt;
+  const Millis without = awaits_model ? now() - task.run.upload->local_at : detour.value_or(TaskTraffic::Detour()).unanswered;
+  const bool is_silent = server && task.io.traffic->silence() >= kSilentIntervals * task.result_interval();
+  const bool is_starved = (without >= kUnreservedTimeMax || is_silent) && speed_.is_starved(task);
+  if (!server || (without < kServerCheckDelay && !is_starved)) {
     if (check) cancel_rehearsal(*check);
     check.reset();
-    return std::nullopt;
+    if (!is_starved) return std::nullopt;
+    // No rehearsal could pass yet. That of the refusal continues the upload.
+    const Error cause{ErrorCode::kDeadlineExceeded, "its model is not installed there yet"};
+    return suspects(task, *task.assigned.place, cause).empty() ? std::nullopt : std::optional(cause);
   }
   if (!check) check.emplace();
   if (!check->rehearsal.valid() && now() >= check->retry_at) {
@@ -174,17 +178,6 @@ std::optional<Error> TaskRefusals::check_server(ManagedTask& task) {
   const bool is_refusal = is_offline(outcome.error()) ? std::max(without, task.io.traffic->silence()) >= kServerCheckDelay
                                                       : failed_node(outcome.error(), wanted_.cluster()) == server;
   return is_refusal ? std::optional(outcome.error()) : std::nullopt;
-}
-
-std::optional<Error> TaskRefusals::check_upload(const ManagedTask& task) const {
-  const TaskRun& run = task.run;
-  if (!task.assigned.place || !run.awaits_upload() || !run.upload->needs_local ||
-      now() - run.upload->local_at < kUnreservedTimeMax)
-    return std::nullopt;
-  const auto starves = [&](const TaskRoute& route) { return speed_.is_starved(task, route.gateway); };
-  if (std::ranges::none_of(task.assigned.plan.routes, starves)) return std::nullopt;
-  const Error cause{ErrorCode::kDeadlineExceeded, "its model is not installed there yet"};
-  return suspects(task, *task.assigned.place, cause).empty() ? std::nullopt : std::optional(cause);
 }
 
 void TaskRefusals::cancel_rehearsal(NodeRefusal& refusal) {

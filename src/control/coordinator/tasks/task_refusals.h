@@ -23,12 +23,8 @@ class TaskRefusals {
   void add(ManagedTask& task, const Place& place, std::size_t node, const Error& cause);
   // Starts the rehearsals that are due, and takes their outcomes. Returns whether a node has become available.
   bool follow(ManagedTask& task);
-  // A server may accept a plan and then fail its requests. After a while without its results the plan is rehearsed there.
-  // Returns the failure of that rehearsal.
+  // A planned server that gives no results must pass a rehearsal, sooner if the task starves. Returns a cause to plan without it.
   std::optional<Error> check_server(ManagedTask& task);
-  // A task that awaits an upload has no reservation. Where it starves, this returns a cause to plan without the server. The
-  // rehearsal then continues the upload.
-  std::optional<Error> check_upload(const ManagedTask& task) const;
   // The task runs there, so the back-off of its nodes ends.
   static void note_success(ManagedTask& task, const Place& place);
   void clear(ManagedTask& task);
