@@ -99,7 +99,7 @@ def refuse_on_server(run):
     server = run.services["server"]
     server.stop(signal.SIGKILL)
     shutil.rmtree(run.deployment.folder / "server")
-    server.start(*run.random.choice((("--store-bytes", "100B"), ("--memory", "100B"))))
+    server.start(*run.random.choice((("--store-bytes", "100B"), ("--memory", "66kB"))))
     wait_for("no task names the server's refusal", lambda: "'server' is unavailable to it" in str(run.deployment.status()))
     run.recover()
     server.stop(signal.SIGTERM)
