@@ -380,7 +380,15 @@ std::optional<TaskDeployer::Failure> TaskDeployer::take_failure(ManagedTask& tas
                                            .blocks_others = before.has_failed_for(lifecycle::kRetryTime, now()) &&
                                                             std::ranges::any_of(wanted_.tasks(), is_blocked)});
   log_failure(task, before, error, attempt.place.is_local);
-  if (action == lifecycle::Action::kNone) return std::nullopt;
+  // Another task has already waited in vain for that node's shares.
+  const auto has_found_it_full = [&](const auto& other) {
+    const auto refusal = other->run.refusals.find(suspects.front());
+    return other.get() != &task && refusal != other->run.refusals.end() && refusal->second.is_active &&
+           is_share_refused(refusal->second.cause);
+  };
+  const bool is_full = is_share_refused(error) && !suspects.empty() && !may_hold(run, named) &&
+                       std::ranges::any_of(wanted_.tasks(), has_found_it_full);
+  if (action == lifecycle::Action::kNone && !is_full) return std::nullopt;
   return Failure{&task, error, attempt.place, std::move(suspects)};
 }
 
