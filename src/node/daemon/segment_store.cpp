@@ -662,8 +662,9 @@ void SegmentStore::await_offset(const wire::SessionId& session, const Sha256& ha
   }
   const SteadyTime until = std::chrono::steady_clock::now() + kOvertakenWaitMax;
   std::unique_lock own(partial->mutex);
+  // Once another upload has completed the segment, the missing chunk is no longer appended.
   while (!partial->dropped && partial->bytes < offset && !partial->offered.empty() && offset < partial->offered.back().end() &&
-         std::chrono::steady_clock::now() < until && !gives_up())
+         std::chrono::steady_clock::now() < until && !gives_up() && !has(hash))
     partial->grown.wait_for(own, kOvertakenPoll);
 }
 

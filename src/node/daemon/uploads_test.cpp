@@ -209,6 +209,15 @@ TEST_F(OfferedPieces, AnAdoptedUploadConfirmsNoGuess) {
   EXPECT_THAT(offer("bob", {"other", "secret1"}).held, ElementsAre(0, 0));
 }
 
+TEST_F(OfferedPieces, AChunkDoesNotWaitForASegmentThatAnotherCallerHasCompleted) {
+  const Parts file = {"weights", "tail"};
+  offer("alice", file);
+  ASSERT_TRUE(put("bob", file, 0, "weightstail").value().complete);
+  int polls = 0;
+  store_->await_offset(session_of("alice"), offer_of(file).hash, 7, [&] { return ++polls > 2; });
+  EXPECT_EQ(polls, 1);
+}
+
 TEST_F(OfferedPieces, APieceWithAnotherHashEndsTheUpload) {
   const Parts file = {"weights", "tail"};
   offer("alice", file);
