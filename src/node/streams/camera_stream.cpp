@@ -407,8 +407,15 @@ void CameraStream::resume() {
 
 Status CameraStream::change(const Begun& next, Start start) {
   Status done = try_change(next, start);
+  const bool is_refused = !done && is_share_refused(done.error());
+  // There may be no coordinator to plan around the refusal.
+  if (is_refused && start == Start::kAnyPlan && try_change(next, Start::kWithoutShares)) {
+    log(LogLevel::kWarning,
+        fmt::format("task '{}' resumes without a reservation: {}", printable(next->request.task), done.error().message));
+    done = {};
+  }
   const std::lock_guard lock(mutex_);
-  was_refused_ = !done && (was_refused_ || is_share_refused(done.error()));
+  was_refused_ = is_refused || (!done && was_refused_);
   // What goes on as before has no trouble.
   if (!done && !plans_) trouble_ = done.error();
   return done;
@@ -463,6 +470,9 @@ Status CameraStream::try_change(const Begun& next, Start start) {
     TIDELINE_TRY(budget, hosted->program.keep_budget(budget_, *wanted_budget, request, caller, stop_));
     budget->restrict_plans(allowed, *terms, place_.workers);
   }
+  if (start == Start::kWithoutShares)
+    for (wire::StartStream::Part& part : allowed.parts)
+      for (wire::ProgramStage& stage : part.program.stages) stage.share = {};
   // No frames are taken meanwhile.
   const auto release_plans = [this] {
     std::shared_ptr<Executor> released;

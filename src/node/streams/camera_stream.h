@@ -84,7 +84,7 @@ class CameraStream {
   class Routes;
   using Begun = std::shared_ptr<const StreamStore::Stream>;
   // What must be installed for a change to succeed.
-  enum class Start : std::uint8_t { kFirstPlan, kAnyPlan };
+  enum class Start : std::uint8_t { kFirstPlan, kAnyPlan, kWithoutShares };
   // What outlasts a change of the plan.
   struct Hosted {
     StreamProgram program = {};  // without its terms for the dispatcher and its budget

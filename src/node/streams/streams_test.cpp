@@ -257,6 +257,25 @@ TEST_F(StreamsTest, EachAnswerIsThereOnceAlsoWhenThePlanChangesAndTheNodeEnds) {
   expect_answers(20);
 }
 
+TEST_F(StreamsTest, AStreamResumesWithoutTheShareThatAnotherCallerHasTaken) {
+  shares_["server"].compute_ppm = 700'000;
+  ASSERT_TRUE(begin(plan()));
+  streams_->stop();
+  nodes_[0].reset();
+  streams_.reset();
+  open_streams();
+  options_[0].streams = streams_.get();
+  start(0);
+  ClusterClient other(*transport_, cluster_);
+  ASSERT_TRUE(soon([&] { return other.deploy(*model_, chain_, plan(), CancelToken(), {}, shares_).has_value(); }));
+  const std::uint64_t before = status(2).requests_done;
+  streams_->serve({"127.0.0.1", 1});
+  ASSERT_TRUE(soon([&] { return status(2).requests_done > before + 5; }));
+  other.yield_shares({});
+  ASSERT_TRUE(begin(plan()));
+  EXPECT_EQ(status(2).reserved_ppm, 700'000U);
+}
+
 // The camera's pictures are all the same: the first is sent, and its answer is that of the others.
 TEST_F(StreamsTest, GatesAnswerPicturesThatLookLikeEarlierOnes) {
   using What = wire::CacheWord::What;
