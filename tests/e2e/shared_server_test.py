@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import signal
+import time
 import unittest
 import urllib.request
 
@@ -26,8 +27,8 @@ class SharedServer(Case):
         write_json(cls.folder / "net.json", profile | {"blocks": blocks, "whole_ms": WHOLE_MS, "whole_wall_ms": WHOLE_MS})
 
     def setUp(self):
-        camera = self.new_camera("http", "line.jpg", ROOT / "examples/demo/detector.jpg").start()
-        write_json(self.folder / "cameras.yaml", {"door": camera.address + "/mjpeg"})
+        camera = self.new_camera("http", "line.jpg").start()
+        write_json(self.folder / "cameras.yaml", {"door": {"address": camera.address + "/mjpeg", "timeout": "1h"}})
         cameras = ["--cameras", "cameras.yaml"] * HAS_CAMERAS
         slowdowns = {"gateway": GATEWAY_SLOWDOWN, "server": 1.01}
         workers = {"gateway": 4, "server": 1}
@@ -71,9 +72,11 @@ class SharedServer(Case):
         host = own_loopback_address()
         address = f"{host}:{free_port(host)}"
         fleet = self.new_command(f"fleet up fleet.yaml --dashboard {address}", ready="control at").start()
-        self.nodes["server"].send_line("load 3")
+        began = time.monotonic()
 
         def routes():
+            # At any steady speed, the standby soon keeps all results on time, and no cut is needed.
+            self.nodes["server"].send_line("load 4" if (time.monotonic() - began) % 12 < 7 else "load 1")
             with urllib.request.urlopen(f"http://{address}/metrics") as page:
                 return re.findall(r'route_results_total{task="door",route="split gateway 0-(\d+)', page.read().decode())
 

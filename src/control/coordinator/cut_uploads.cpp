@@ -127,6 +127,7 @@ void CutUploads::send(const Upload& upload) {
     else if (upload.begins_at == SteadyTime())
       log(LogLevel::kInfo,
           fmt::format("task '{}': the cut after {} blocks cannot be uploaded: {}", task_, cut.blocks, pushed.error().message));
+    if (!pushed && pushed.error().code == ErrorCode::kUnsupported) break;
   }
   const MutexLock lock(mutex_);
   if (upload.cancel.cancelled()) return;
