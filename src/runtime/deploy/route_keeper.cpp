@@ -18,7 +18,7 @@ constexpr std::chrono::milliseconds kChangePoll{50};
 
 Millis route_clock() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
-Error install_lacks_resources() { return {ErrorCode::kInternal, "[deploy] out of memory or threads"}; }
+Error install_lacks_resources() { return {ErrorCode::kInternal, "out of memory or threads"}; }
 
 }  // namespace
 

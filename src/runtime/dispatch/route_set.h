@@ -1,4 +1,4 @@
-// RouteSet: decides when the routes of one task are installed, warmed, offered and retired (docs/internals/routes.md). A pure
+// RouteSet: decides when the routes of one task are installed, warmed, offered and retired (docs/internals/route-set.md). A pure
 // state machine without clock, thread or socket.
 //
 //   routes.want({planned, standby});
