@@ -682,6 +682,17 @@ TEST_F(SlowedSite, NoTaskStopsEvenIfNoneCanBeOnTime) {
   EXPECT_THAT(run_for(10s), testing::Each(testing::Ge(0.98)));
 }
 
+TEST(Recovery, ATaskThatItsGatewayCannotRunInTimeSoonMovesToTheServer) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, {.tasks = {{"door", {}}}, .gateway_slowdown = 1, .has_frames = true});
+  site.restart();
+  site.run(70s, kRound);
+  ASSERT_THAT(site.first_task().nodes, testing::ElementsAre("gw1"));
+  site.world.nodes[kGateway1].speed = site.first_task().predicted.value() / (1.7 * site.first_task().task.deadline);
+  site.run(25s, kRound);
+  EXPECT_THAT(site.first_task().nodes, testing::Contains("cloud")) << site.story();
+}
+
 TEST(Recovery, ATaskWhoseCameraGetsCostlierSlowsDownAndReturns) {
   const Fixtures fixtures;
   Simulation site(fixtures, {.tasks = {{"a", {.rate_hz = 6}}}, .uplink_bytes_per_s = 1e5});

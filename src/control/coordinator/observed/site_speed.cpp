@@ -63,6 +63,12 @@ TaskPlacement running_routes(const ManagedTask& task) {
   return routes;
 }
 
+// No queue, standby or cut helps such a task, so only a plan can.
+bool is_late_on_idle_gateway(const SiteFacts& facts, const ManagedTask& task, const TaskRoute& route, double slowdown) {
+  return route.gateway == route.server && std::ranges::count(task.assigned.plan.routes, route) > 0 &&
+         slowdown * compute_on(facts, as_planned(facts.site, task), route, route.gateway) > task.task.deadline;
+}
+
 }  // namespace
 
 std::string resource_text(const Cluster& cluster, const SiteResource& resource) {
@@ -213,7 +219,8 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
       lane.shortfall = std::max(lane.shortfall, starves && resource.to != route.gateway ? Shortfall::kStarved : shortfall);
       if (!resource.is_link()) {
         if (resource.to == route.server && !task.has_second_route() && !lane.runs_late_frames)
-          lane.runs_late_frames = health_.runs_late_frames(task.task, route);
+          lane.runs_late_frames = health_.runs_late_frames(task.task, route) ||
+                                  is_late_on_idle_gateway(facts(), task, route, slowdown_of(route.gateway));
         continue;
       }
       // A busy server also reads slowly, which a link's echoes cannot tell from a narrow link.
