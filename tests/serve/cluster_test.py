@@ -166,7 +166,10 @@ class NewWeights(TwoNodes):
     def test_a_short_run_confirms_the_times_but_not_the_errors_of_codecs(self) -> None:
         self.prepare(PLAIN)
         before = self.tideline(f"{PLAN} -o json").json()
-        self.assertNotIn("profiled", self.serve(MODEL).output)
+        service = self.serve(MODEL)
+        self.assertNotIn("profiled", service.output)
+        # It would load the new weights, and write profiles of its own.
+        service.stop()
         self.train(PLAIN, 1)
         after = self.tideline(f"{PLAN} -o json")
         self.assertIn("a short run has confirmed", after.stderr)
