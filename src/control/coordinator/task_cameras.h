@@ -44,7 +44,7 @@ class TaskCameras {
   virtual void end() = 0;
   // A node has lost what was installed; once for each time.
   virtual bool take_lost() = 0;
-  // Whether its LossCheck has orders that only another deploy() brings to the node.
+  // Whether it has orders of its LossCheck, or uploaded cuts, that only another deploy() brings to the node.
   virtual bool has_new_orders() const { return false; }
   // Whether nodes read and answer them also when nobody here is left.
   virtual bool go_on_alone() const = 0;

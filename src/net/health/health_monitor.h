@@ -1,5 +1,5 @@
-// HealthMonitor: whether one remote party works, and the background checks that find out when it is back. A stream's routes,
-// workers of tiles, groups and the detector's cluster each have one. Thread-safe; only await() and the destructor wait.
+// HealthMonitor: whether one remote party works, and the background checks that find out when it is back. Workers of tiles,
+// groups and the detector's cluster each have one. Thread-safe; only await() and the destructor wait.
 //
 //   HealthMonitor health([&](const CancelToken& stop) { return reconnect(stop); });
 //   if (!response) health.report_failure(response.error());

@@ -21,7 +21,7 @@ namespace {
 
 // Positions in the order, and values of RunAnswer::plan.
 constexpr std::uint32_t kFirstPlan = 0, kFallbackPlan = 1;
-// Such a request has no time for the link. So many frames may be in flight until results have measured it.
+// A request without terms has no time for the link. So many frames may be in flight until results have measured it.
 constexpr double kImpliedWindow = 8;
 
 dispatch::RouteTerms implied_terms(const std::vector<wire::StartStream::Part>& parts, Millis latency, const std::string& node,
