@@ -2,6 +2,7 @@
 // Method: the actions of single changes are compared as text; random changes, failures and delays check the invariants.
 #include "runtime/dispatch/route_set.h"
 
+#include <algorithm>
 #include <array>
 #include <deque>
 #include <random>
