@@ -66,6 +66,12 @@ TaskProgram program_with_budget() {
   return program;
 }
 
+TaskProgram stored(const std::string& name) {
+  const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
+  const std::string root = source != nullptr ? source : ".";
+  return parse_task_program(read_file(root + "/tests/stored/" + name, 1 << 20).value()).value();
+}
+
 TEST(TaskProgram, FurtherCutsReadBackAndAreChecked) {
   HostedDispatch terms{.fallback = {.share = 0}};
   terms.first.cuts = {.gateway = "gateway", .server = "server", .workers = 2, .planned = {.blocks = 4}, .installs_ahead = true};
@@ -74,6 +80,7 @@ TEST(TaskProgram, FurtherCutsReadBackAndAreChecked) {
     terms.cuts[blocks] = {"split", program_with_budget().budget.value().exact, {{"server", 500, 40}}};
   }
   EXPECT_EQ(parse_task_program(write_task_program({.dispatch = terms})).value().dispatch, terms);
+  EXPECT_EQ(stored("task-program-cuts-1.bin").dispatch, terms);
   const auto is_refused = [&](void (*damage)(HostedDispatch&)) {
     HostedDispatch damaged = terms;
     damage(damaged);
@@ -86,11 +93,6 @@ TEST(TaskProgram, FurtherCutsReadBackAndAreChecked) {
 }
 
 TEST(TaskProgram, AStoredBudgetOpensWhole) {
-  const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
-  ASSERT_NE(source, nullptr) << "run by ctest";
-  const auto stored = [&](const char* name) {
-    return parse_task_program(read_file(std::string(source) + "/tests/stored/" + name, 1 << 20).value()).value();
-  };
   TaskProgram program = program_with_budget();
   EXPECT_EQ(stored("task-program-budget-1.bin"), program);
   program.budget->rules.steers_video = true;
