@@ -11,17 +11,13 @@
 #include "planning/choose/other_cuts.h"
 #include "planning/choose/placement_text.h"
 #include "runtime/deploy/cut_room.h"
+#include "runtime/dispatch/guarantee_risk.h"
 
 namespace tideline::fleet {
 namespace {
 
 // The other tasks of a new plan start first.
 constexpr int kResultsBeforeCuts = 3;
-// A guarantee is at risk for so long after a drop, a standby's result, or a result that has used this share of its slack.
-constexpr std::chrono::seconds kCutRiskTime{10};
-constexpr double kRiskySlackShare = 0.25;
-// A risk without such a node is the link's, which an upload would only fill further.
-constexpr double kSlowComputeFactor = 1.15;
 // Each holds one segment in memory.
 constexpr int kCutUploadsAtOnce = 2;
 constexpr std::chrono::minutes kCutUploadRetry{5};
@@ -33,7 +29,7 @@ struct RunningCutUploads {
 bool shows_slow_node(const RunAnswer& result, const dispatch::RouteCuts& cuts) {
   const auto is_slow = [&](const std::string& node, Millis planned) {
     const auto stage = std::ranges::find(result.stages, node, &StageReport::node);
-    return stage != result.stages.end() && planned > Millis(0) && stage->compute > kSlowComputeFactor * planned;
+    return stage != result.stages.end() && planned > Millis(0) && stage->compute > dispatch::kSlowNode * planned;
   };
   return is_slow(cuts.server, cuts.planned.server_time) || is_slow(cuts.gateway, cuts.planned.gateway_time);
 }
@@ -97,15 +93,18 @@ void CutUploads::note_result(const RunAnswer& result, bool follows_drops) {
   if (!upload_ || std::chrono::steady_clock::now() < upload_->begins_at) return;
   upload_->results = std::min(upload_->results + 1, kResultsBeforeCuts);
   const dispatch::RouteCuts& cuts = upload_->cuts;
-  const bool has_waited = result.latency - cuts.planned.latency > kRiskySlackShare * (upload_->deadline - cuts.planned.latency);
+  const bool has_waited =
+      result.latency - cuts.planned.latency > dispatch::kRiskyWait * (upload_->deadline - cuts.planned.latency);
   // A gate's result has no stages.
   const bool is_of_server = std::ranges::count(result.stages, cuts.server, &StageReport::node) > 0;
   if (follows_drops || has_waited || (!is_of_server && !result.stages.empty()))
-    upload_->at_risk_until = deadline_in(kCutRiskTime);
+    upload_->at_risk_until = deadline_in(dispatch::kRiskTime);
+  // A risk without a slow node is the link's, which an upload would only fill further.
   const bool is_needed =
       is_of_server && shows_slow_node(result, cuts) && std::chrono::steady_clock::now() < upload_->at_risk_until;
   if (upload_->results < kResultsBeforeCuts || (!cuts.installs_ahead && !is_needed)) return;
   std::atomic<int>& running = transport_.shared<RunningCutUploads>().count;
+  if (running >= kCutUploadsAtOnce) return;
   const auto job = [this, &running, upload = *upload_] {
     guarded("uploading a cut", [&] { send(upload); });
     --running;

@@ -4,6 +4,8 @@
 #include <cmath>
 #include <utility>
 
+#include "runtime/dispatch/guarantee_risk.h"
+
 namespace tideline::dispatch {
 namespace {
 
@@ -16,11 +18,6 @@ constexpr double kLoadPerWait = 0.05, kLoadErrorMax = 0.35;
 constexpr double kNotableWait = 0.1;
 // All callers add the same and lose in proportion, so those that join late converge to the others.
 constexpr double kDepthDecay = 0.03;
-
-// A guarantee is at risk for so long after a miss, or after a slow server has taken this share of a request's slack.
-constexpr Millis kRiskTime{10'000};
-constexpr double kRiskyWait = 0.25;
-constexpr double kSlowNode = 1.15;
 
 // If all requests took a cut. An installed one may exceed its gateway, since a request that would wait there takes another.
 constexpr double kInstalledGatewayUseMax = 1.3, kLinkUseMax = 0.7;
