@@ -16,13 +16,19 @@ import tempfile
 import faults
 import invariants
 from deployment import Deployment, Fleet, Task
-from frames import FPS
+from frames import FPS, large_detector
 from harness import BINARY, Failure, own_loopback_address
 from harness.disks import enter_mount_namespace
 
 FIRST_FLEET = Fleet(sinks=("file", "mqtt-a"),
                     tasks=(Task("door", 0, "gateway"), Task("yard", 1, "gateway", ("http-a", "mqtt-b")),
                            Task("hall", 2, "coordinator"), Task("shed", 3, "coordinator", ("mqtt-b", "http-b"))))
+
+
+class Site(Deployment):
+    def model_bytes(self, swapped):
+        """Its 115 kB of weights exceed the least `--memory` of a node, so that a server can refuse them."""
+        return large_detector(512, swapped)
 
 
 class Run:
@@ -154,7 +160,7 @@ def main():
     if not can_mount:
         print("NOT TESTED: ENOSPC. Without a mount namespace, a file size limit (EFBIG) stands in for the full disk.")
     with tempfile.TemporaryDirectory(prefix="tideline-chaos-") as folder, \
-            Deployment(options.binary, pathlib.Path(folder), own_loopback_address(), can_mount, options.tls) as deployment:
+            Site(options.binary, pathlib.Path(folder), own_loopback_address(), can_mount, options.tls) as deployment:
         run, violations, status = Run(deployment, generator), [], None
         try:
             run.play(rounds)

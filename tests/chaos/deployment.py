@@ -122,8 +122,11 @@ class Deployment(contextlib.ExitStack):
         for name, first in self.first_serials.items():
             wait_for(f"the certificate of the {name} is not renewed", lambda name=name, first=first: serial(name) != first)
 
+    def model_bytes(self, swapped):
+        return frames.detector(swapped)
+
     def write_model(self, swapped):
-        (self.folder / "detector.onnx").write_bytes(frames.detector(swapped))
+        (self.folder / "detector.onnx").write_bytes(self.model_bytes(swapped))
         write_json(self.folder / "model.yaml", frames.model_config(swapped))
         self.write_profiles("", "detector.onnx", "--config", "model.yaml", "--input", "sample.jpg")
 

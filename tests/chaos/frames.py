@@ -82,6 +82,20 @@ def detector(swapped):
     return model.SerializeToString()
 
 
+def large_detector(width, swapped=False):
+    """detector() with the same results, and a hidden layer that takes 224 bytes of weights for each unit."""
+    model = onnx.load_from_string(detector(swapped))
+    weights = next(each for each in model.graph.initializer if each.name == "weights")
+    matrix = numpy_helper.to_array(weights)
+    widen = numpy.eye(len(matrix), width, dtype=numpy.float32)
+    weights.CopyFrom(numpy_helper.from_array(widen.T @ matrix, "weights"))
+    model.graph.initializer.append(numpy_helper.from_array(widen, "widen"))
+    at = next(index for index, node in enumerate(model.graph.node) if node.op_type == "Gemm")
+    model.graph.node[at].input[0] = "hidden"
+    model.graph.node.insert(at, helper.make_node("MatMul", ["bits", "widen"], ["hidden"]))
+    return model.SerializeToString()
+
+
 def model_config(swapped):
     return {"input": {"size": [WIDTH, HEIGHT], "channels": "grey"},
             "output": {"steps": [{"boxes": {"format": "detections", "score": 0.5}}], "labels": labels(swapped)}}

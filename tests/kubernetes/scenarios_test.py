@@ -9,7 +9,7 @@ import yaml
 from cluster import EXAMPLE, TIDELINE, Cluster, Release, metric
 from control_plane import Api, ApiError, enter_namespaces
 from harness import ROOT, Failure, run, write_json
-from surroundings import CAMERA_PASSWORD, CAMERAS, large_detector
+from surroundings import CAMERA_PASSWORD, CAMERAS
 
 import frames
 
@@ -165,7 +165,8 @@ class Scaling(Scenario):
         release.install({"edge": {"podAnnotations": {"tideline.example/memory": "500kB"}},
                          "cloud": {"podAnnotations": {"tideline.example/memory": "5MB"}, "moveSeconds": 30}})
         fleet, door, yard = (each["spec"] for each in yaml.safe_load_all((EXAMPLE / "fleet.yaml").read_text()))
-        fleet["models"] = [{**fleet["models"][0], "name": name, **cluster.web.publish(f"{name}.onnx", large_detector(width))}
+        fleet["models"] = [{**fleet["models"][0], "name": name,
+                            **cluster.web.publish(f"{name}.onnx", frames.large_detector(width))}
                            for name, width in (("a", 16000), ("b", 16001))]
         release.create("Fleet", "site", **fleet)
         release.create("Task", "door", **{**door, "model": "a"})

@@ -3,11 +3,8 @@ import base64
 import getpass
 import hashlib
 
-import numpy
-import onnx
 from control_plane import HOST
 from harness import run
-from onnx import helper, numpy_helper
 
 import frames
 from receivers import MqttReceiver
@@ -18,20 +15,6 @@ CAMERAS = ("door", "yard", "hall")
 CAMERA_PASSWORD, BROKER_PASSWORD = "p@ss/word#1", "broker secret"
 # Cameras send every second frame: 5 a second.
 FRAME_STEP = 2
-
-
-def large_detector(width):
-    """frames.detector with the same results, and a hidden layer that takes 224 bytes of weights for each unit."""
-    model = onnx.load_from_string(frames.detector(False))
-    weights = next(each for each in model.graph.initializer if each.name == "weights")
-    matrix = numpy_helper.to_array(weights)
-    widen = numpy.eye(len(matrix), width, dtype=numpy.float32)
-    weights.CopyFrom(numpy_helper.from_array(widen.T @ matrix, "weights"))
-    model.graph.initializer.append(numpy_helper.from_array(widen, "widen"))
-    at = next(index for index, node in enumerate(model.graph.node) if node.op_type == "Gemm")
-    model.graph.node[at].input[0] = "hidden"
-    model.graph.node.insert(at, helper.make_node("MatMul", ["bits", "widen"], ["hidden"]))
-    return model.SerializeToString()
 
 
 class Web(frames.QuietServer):
