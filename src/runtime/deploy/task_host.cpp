@@ -18,7 +18,7 @@ namespace {
 
 // Before the first request. Later there is one, since requests wait behind it.
 constexpr int kWarmUps = 2;
-// A task with a second route waits for a warm-up only this long, or this multiple of the route's latency.
+// A task with a second route or no reservation waits for a warm-up only this long, or this multiple of the route's latency.
 constexpr Millis kWarmUpWaitMin{1000};
 constexpr double kWarmUpLatencies = 3;
 
@@ -127,10 +127,12 @@ Result<DeployReport> TaskHost::apply(const std::vector<ModelRoute>& routes, cons
     RouteOrder::Route& route = order.routes.emplace_back(ordered_route(routes[i]));
     route.terms = terms.routes[i];
     route.wanted.is_planned = i == 0 || route.terms.share > 0;
-    route.perform = [&, i](const dispatch::RouteAction& action, RouteSession& session, const CancelToken& cancel) -> Status {
+    const bool is_unreserved = route.terms.latency > Millis(0) && !route.wanted.nodes.empty() && route.wanted.shares.empty();
+    route.perform = [&, i, is_unreserved](const dispatch::RouteAction& action, RouteSession& session,
+                                          const CancelToken& cancel) -> Status {
       const Millis wait = std::max(kWarmUpWaitMin, kWarmUpLatencies * terms.routes[i].latency);
       if (action.kind == dispatch::RouteAction::Kind::kWarm)
-        return warm_up(*session.model, routes.size() > 1 ? std::optional(wait) : std::nullopt, cancel);
+        return warm_up(*session.model, routes.size() > 1 || is_unreserved ? std::optional(wait) : std::nullopt, cancel);
       TIDELINE_TRY(const DeployReport deployed, deploy(action, session, routes[i], cluster, control));
       if (action.is_of_change) report = deployed;
       return {};
