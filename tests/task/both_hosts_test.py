@@ -69,6 +69,25 @@ class OnANode(SiteTest):
         self.send_readings()
         self.expect_all_results()
 
+    def test_a_camera_without_results_counts_its_dropped_frames(self):
+        site = self.site
+        site.add_detector()
+        self.write_task(site.cameras.url(0), model="lines", rate="10/s", node="server", deadline="3s")
+        site.server.command += ["--emulation-input", "--slowdown", "1000", "--slowdown-profile", "lines.server.json"]
+        site.server.start(has_input=True)
+        site.gateway.start()
+        site.coordinator.start()
+        site.wait_for_events(COORDINATOR, "task", 1)
+        site.server.send_line("load 1000")
+        first_drops = {}  # by the number of requests that have ended
+
+        def has_only_more_drops(task):
+            return task["dropped"] > first_drops.setdefault(task["requests"] - task["dropped"], task["dropped"]) + 10
+
+        site.wait_for_task("task", has_only_more_drops)
+        for service in site.coordinator, site.gateway, site.server:
+            service.stop(signal.SIGKILL)
+
     def test_a_longer_deadline_restarts_no_camera(self):
         site = self.site
         site.add_detector()

@@ -28,6 +28,7 @@
 #include "runtime/deploy/loss_check.h"
 #include "runtime/dispatch/route_state.h"
 #include "runtime/events/event_publisher.h"
+#include "runtime/events/pending_drops.h"
 #include "runtime/events/task_program.h"
 #include "runtime/executors/stateful_executor.h"
 #include "runtime/gating/cache_placement.h"
@@ -138,7 +139,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   CameraGates* gates() const { return gates_.get(); }  // null: there are none
 
   Status take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override {
-    count_unanswered(answer, sink_);
+    count_unanswered(answer, drops_.take_result(answer.dropped), sink_);
     if (note_frame(answer) && sink_.fell_short) sink_.fell_short();
     if (answer.failed > 0) return {};
     Result<StoredResult> stored = read_stored_result(answer, payload, *format_);
@@ -166,6 +167,8 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   }
 
   void hear(const Result<wire::StreamNews::Stream>& news) override {
+    if (news && news->answers.empty())
+      if (const std::uint32_t dropped = drops_.take_counts(news->counts)) sink_.dropped(dropped);
     const std::lock_guard lock(mutex_);
     std::string why = news ? news->trouble : news.error().message;
     const bool is_away = news ? news->exists && !news->is_up && !news->has_ended && !why.empty() : true;
@@ -260,6 +263,7 @@ class NodeCameras::Source final : public SiteStreams::Listener {
   const std::size_t node_;
   const std::shared_ptr<const ResultFormat> format_;
   const EventSource events_;
+  PendingDrops drops_;  // of the thread that reads the node
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   FrameCounts counts_;

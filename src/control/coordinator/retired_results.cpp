@@ -20,7 +20,7 @@ class RetiredResults final : public SiteStreams::Listener {
       : events_(std::move(events)), format_(std::move(format)), publisher_(std::move(publisher)), sink_(std::move(sink)) {}
 
   Status take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) override {
-    if (format_.devices.empty()) count_unanswered(answer, sink_);
+    if (format_.devices.empty()) count_unanswered(answer, answer.dropped, sink_);
     if (answer.failed > 0) return {};
     TIDELINE_TRY(StoredResult stored, read_stored_result(answer, payload, format_));
     InferResponse& result = stored.response;

@@ -84,8 +84,8 @@ class UnpublishedResults final : public SiteStreams::Listener {
 
 }  // namespace
 
-void count_unanswered(const wire::StreamAnswer& answer, const RequestSink& sink) {
-  if (answer.dropped > 0) sink.dropped(answer.dropped);
+void count_unanswered(const wire::StreamAnswer& answer, std::uint32_t dropped, const RequestSink& sink) {
+  if (dropped > 0) sink.dropped(dropped);
   for (std::uint32_t i = 0; i < std::min(answer.failed, kFailuresCounted); ++i) sink.failed(wire::to_error(answer.why));
 }
 

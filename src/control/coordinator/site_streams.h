@@ -42,7 +42,7 @@
 namespace tideline::fleet {
 
 // Counts the dropped frames and the failed requests that an entry of a stream reports.
-void count_unanswered(const wire::StreamAnswer& answer, const RequestSink& sink);
+void count_unanswered(const wire::StreamAnswer& answer, std::uint32_t dropped, const RequestSink& sink);
 
 class SiteStreams {
  public:

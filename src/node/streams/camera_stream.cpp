@@ -25,6 +25,7 @@
 #include "runtime/deploy/kept_request.h"
 #include "runtime/deploy/stream_budget.h"
 #include "runtime/deploy/waiting_request.h"
+#include "runtime/events/pending_drops.h"
 #include "runtime/events/result_details.h"
 #include "runtime/events/stored_result.h"
 #include "runtime/gating/source_rules.h"
@@ -640,6 +641,7 @@ CameraStream::State CameraStream::state() const {
                     .trouble = counts.why};
     state.counts = write_source_counts(counts);
   }
+  append_pending_drops(*dropped_, state.counts);
   if (outage_) {
     state.camera.is_up = state.camera.has_ended = false;
     state.camera.trouble = fmt::format("its {} wait: {}", camera_ ? "frames" : "windows", outage_->message);
