@@ -34,6 +34,14 @@ def split_table(lines: list[str]) -> str:
                  for tensor, photo in zip(rows, rows[len(rows) // 2:]))
 
 
+def main_result(lines: list[str]) -> str:
+    """Each phase of `neighbour` at its highest load."""
+    rows = [row for row in printed_rows(lines) if "Load" in row]
+    return table({"server's speed": row["Server's speed"], "fleet": row["Fleet"], "`serve` with a deadline": row["`serve`"],
+                  "plain `serve`": row["`serve` without flags"], "queue of whole models": row["Rival"]}
+                 for row in rows if row["Load"] == rows[-1]["Load"])
+
+
 @dataclasses.dataclass(frozen=True)
 class Benchmark:
     commands: list[str]  # for bash, in the root of the repository
@@ -60,8 +68,8 @@ BENCHMARKS = {
                            "200 fleets against the rivals, and the first 40 for arrivals.", needs_idle=False,
                            page="docs/papers/splitting.md"),
     "fleet-plans": Benchmark(['"$BIN/bench_splitting" time'], "Whole plans with the advice for all refusals."),
-    "neighbour": Benchmark(['"$PYTHON" bench/fleet/neighbour --runs "${NEIGHBOUR_RUNS:-3}" --phases 1:8,0.7:16,0.5:20,1:20'],
-                           "Shares of the wanted results; the first table has the medians of the runs."),
+    "neighbour": Benchmark(['"$PYTHON" bench/fleet/neighbour --phases 1:8,0.7:16,0.5:20,1:20'],
+                           "Shares of the wanted results; the first table has the medians of three runs."),
     "other-sites": Benchmark(['"$PYTHON" bench/fleet/other_sites'], "One run of 15 s; in brackets, without further cuts."),
     "slow-server": Benchmark(['"$PYTHON" bench/fleet/slow_server'], "One run of three minutes, with three fleets at a time."),
     "links": Benchmark([f"bench/adapt/links --faults {some}"
@@ -71,9 +79,9 @@ BENCHMARKS = {
     "camera": Benchmark([f"{CAMERA} {DETECTOR}", CAMERA, f"{CAMERA} --node-reads", f"{CAMERA} --size 640x360 --fps 25"],
                         "Medians of up to three alternating rounds of 6 s. YOLOX-nano takes 416 x 416 pixels."),
     "cores": Benchmark([f"{CORES} --rows lone predicted"],
-                       "Medians of 11 turns with their quartiles, and of five predictions with their range."),
+                       "Medians of 11 turns with their quartiles, and of 11 predictions with their range."),
     "cores-camera": Benchmark([f"{CORES} --rows camera"], "One run of 10 s."),
-    "cores-load": Benchmark([f"{CORES} --rows rate tail"], "Medians of 16 turns and of three runs, with their quartiles."),
+    "cores-load": Benchmark([f"{CORES} --rows rate tail"], "Medians of 32 turns and of three runs, with their quartiles."),
     "hop": Benchmark(['"$BIN/split_bench" hop'],
                      "Medians of at least 500 requests, in turns of 20. Both sides poll for 50 us before they sleep."),
     "split": Benchmark(['"$BIN/split_bench" loopback'], "One run.", split_table),
