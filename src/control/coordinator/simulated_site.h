@@ -12,6 +12,7 @@
 #include <fmt/ranges.h>
 
 #include "control/coordinator/coordinator_setup.h"
+#include "core/base/error_phrases.h"
 #include "core/base/limits.h"
 #include "core/base/refusals.h"
 #include "node/daemon/shares.h"
@@ -225,7 +226,7 @@ class Site {
       const std::size_t index = node_index(fleet_.cluster, name);
       const NodeState& node = world_.nodes.at(index);
       const auto refusal = [&](ErrorCode code, const std::string& why) {
-        return Error{code, fmt::format("node {}: {}", name, why)};
+        return received_error(code, fmt::format("node {}: {}", name, why));
       };
       if (!node.is_up || (index == kCloud && is_server_silent())) return Error{ErrorCode::kDisconnected, "no connection"};
       if (node.is_store_full && !server_has_model()) return refusal(ErrorCode::kOverloaded, "[store] the disk is full");
@@ -249,7 +250,7 @@ class Site {
       Status outcome = checked ? Status() : checked.error();
       if (outcome && !server_has_model()) return false;
       if (outcome && transfer.reserved && world_.nodes[kCloud].fails_requests)
-        outcome = Error{ErrorCode::kInternal, "node cloud: the engine has failed"};
+        outcome = received_error(ErrorCode::kInternal, "node cloud: the engine has failed");
       transfer.outcome.set_value(std::move(outcome));
       return true;
     });

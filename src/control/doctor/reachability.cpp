@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include "control/doctor/checks.h"
-#include "core/base/refusals.h"
 #include "core/platform/own_address.h"
 #include "net/transport/tls.h"
 #include "planning/cluster/routes.h"
@@ -107,8 +106,7 @@ std::string fix_for_link(const Examination& examination, const Link& link, const
   if (error.reason == ErrorReason::kNextNotAllowed)
     return fmt::format("restart '{}' with --allow-next {}", from.name, to_string(address));
   if (error.code == ErrorCode::kOverloaded)
-    return fmt::format("try again; if it persists, raise --connections on '{}'",
-                       failed_among(error, std::span(&to.name, 1)) ? to.name : from.name);
+    return fmt::format("try again; if it persists, raise --connections on '{}'", error.node == to.name ? to.name : from.name);
   const std::string reverse = fmt::format("If '{}' is behind NAT, only it can connect: reverse the link, or remove it", to.name);
   if (leads_to_own_loopback(examination, link))
     return fmt::format("on '{}', {} is that machine itself: give the link an `address` at which it reaches '{}'. {}", from.name,

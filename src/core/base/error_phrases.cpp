@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "core/base/newer_model.h"
-#include "core/base/refusals.h"
 
 namespace tideline {
 namespace {
@@ -36,6 +35,10 @@ constexpr auto kReasonPhrases = std::to_array<ReasonPhrase>({
     {ErrorReason::kLostOnNode, ErrorCode::kNotFound, "[node]"},
     {ErrorReason::kDroppedFrame, ErrorCode::kCancelled, "could not be on time, and was dropped"},
     {ErrorReason::kShed, ErrorCode::kDeadlineExceeded, "would not finish before its timeout"},
+    {ErrorReason::kShed, ErrorCode::kDeadlineExceeded, "the deadline passed while the request waited"},
+    {ErrorReason::kShareRefused, ErrorCode::kOverloaded, "[node] cannot reserve "},
+    {ErrorReason::kUploadsBusy, ErrorCode::kOverloaded, "[store] ", "concurrent uploads"},
+    {ErrorReason::kStoreFull, ErrorCode::kOverloaded, "[store] "},
 
     {ErrorReason::kUnknownJpegCodec, ErrorCode::kUnsupported, "scheme 7"},
     {ErrorReason::kUnknownRangeCoder, ErrorCode::kUnsupported, "packing 3"},
@@ -62,6 +65,28 @@ constexpr auto kReasonPhrases = std::to_array<ReasonPhrase>({
 
 bool has_phrases(std::string_view message, const ReasonPhrase& row) {
   return message.find(row.phrase) != std::string_view::npos && message.find(row.second_phrase) != std::string_view::npos;
+}
+
+// How a node names another that has failed it. An engine's "node 'Conv_3'" is none of these.
+constexpr auto kQuotedNodePhrases = std::to_array<std::string_view>(
+    {"[peer] ", "[node] ", "[client] ", "next ", "expected ", "certificate of ", "cannot reach ", "cannot use ", "upload to "});
+
+// The last node that the message blames. Those that relay an error put their names in front, and advice may name others.
+std::string blamed_node(std::string_view message) {
+  constexpr std::string_view kNode = "node ";
+  message = message.substr(0, message.find(kTooOldPhrase));
+  std::string_view blamed;
+  for (std::size_t at = message.find(kNode); at != std::string_view::npos; at = message.find(kNode, at + 1)) {
+    const std::string_view before = message.substr(0, at), rest = message.substr(at + kNode.size());
+    const std::string_view word = rest.substr(0, rest.find_first_of(": ")), after = rest.substr(word.size());
+    if (rest.starts_with('\'')) {
+      if (std::ranges::any_of(kQuotedNodePhrases, [&](std::string_view phrase) { return before.ends_with(phrase); }))
+        blamed = rest.substr(1, rest.find('\'', 1) - 1);
+    } else if ((before.empty() || before.ends_with(": ")) && (after.starts_with(':') || after.starts_with(" refused"))) {
+      blamed = word;
+    }
+  }
+  return std::string(blamed);
 }
 
 std::optional<std::size_t> last_named(std::string_view message, std::span<const std::string> nodes, std::size_t end) {
@@ -98,7 +123,8 @@ Error received_error(ErrorCode code, std::string message) {
   if (auto explained = explain_newer_model(message)) message = std::move(*explained);
   const auto row = std::ranges::find_if(
       kReasonPhrases, [&](const ReasonPhrase& each) { return each.code.value_or(code) == code && has_phrases(message, each); });
-  return {code, std::move(message), row == kReasonPhrases.end() ? ErrorReason::kNone : row->reason};
+  std::string node = blamed_node(message);
+  return {code, std::move(message), row == kReasonPhrases.end() ? ErrorReason::kNone : row->reason, std::move(node)};
 }
 
 Error draining_error() { return {ErrorCode::kOverloaded, std::string(kDrainingPhrase), ErrorReason::kDraining}; }
@@ -108,7 +134,7 @@ Error video_gap(std::string_view cause) {
 }
 
 Error node_too_old(std::string_view node, std::string_view detail, ErrorCode code) {
-  return {code, fmt::format("[peer] node '{}'{} {}", node, kTooOldPhrase, detail), ErrorReason::kNodeTooOld};
+  return {code, fmt::format("[peer] node '{}'{} {}", node, kTooOldPhrase, detail), ErrorReason::kNodeTooOld, std::string(node)};
 }
 
 std::optional<std::size_t> too_old_among(const Error& error, std::span<const std::string> nodes) {
@@ -117,19 +143,6 @@ std::optional<std::size_t> too_old_among(const Error& error, std::span<const std
   if (error.reason != ErrorReason::kNodeTooOld && end == std::string::npos) return std::nullopt;
   // Each node that relays the refusal may add its name, so the refusing node is the last one before the phrase.
   return last_named(error.message, nodes, end);
-}
-
-std::optional<std::size_t> failed_among(const Error& error, std::span<const std::string> nodes) {
-  return last_named(error.message, nodes, error.message.find(kTooOldPhrase));
-}
-
-bool is_share_refused(const Error& error) {
-  return error.code == ErrorCode::kOverloaded && error.message.find("[node] cannot reserve ") != std::string::npos;
-}
-
-bool is_store_full(const Error& error) {
-  const auto has = [&](std::string_view phrase) { return error.message.find(phrase) != std::string::npos; };
-  return error.code == ErrorCode::kOverloaded && has("[store] ") && !has("concurrent uploads");
 }
 
 }  // namespace tideline

@@ -16,7 +16,8 @@ namespace tideline {
 // The message to send to another process. If it lacks the phrase of the error's reason, that phrase is put in front.
 std::string message_to_send(const Error& error);
 
-// The error that another process has sent, with the reason that its phrase stands for.
+// The error that another process has sent, with the reason that its phrase stands for. It has a node only if the message
+// blames one behind the sender.
 Error received_error(ErrorCode code, std::string message);
 
 // The refusal of a node that is shutting down.
@@ -25,7 +26,7 @@ Error draining_error();
 // The refusal of a video frame that cannot be decoded without an earlier one.
 Error video_gap(std::string_view cause);
 
-// "node 'NAME' is too old DETAIL". An Error has no field for the name, so too_old_among() reads it back.
+// "node 'NAME' is too old DETAIL".
 Error node_too_old(std::string_view node, std::string_view detail, ErrorCode code = ErrorCode::kUnsupported);
 
 // The index of the node that the error calls too old, if it is one of `nodes`.

@@ -23,6 +23,9 @@ enum class ErrorReason : std::uint16_t {
   kNodeTooOld,       // A node lacks a feature; too_old_among() says which node.
   kDroppedFrame,     // The frame has given way to others, which does not count as a failure.
   kShed,             // A full engine has not started the request, which would have timed out.
+  kShareRefused,     // Other tasks have reserved too much of the node's engine or link.
+  kUploadsBusy,      // The node, or the caller's quota there, allows no further upload at the same time.
+  kStoreFull,        // The node's disk, or the caller's quota there, has no room for a segment.
 
   // These reasons are refusals by earlier releases, which lack a feature.
   kUnknownJpegCodec,

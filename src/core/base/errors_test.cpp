@@ -21,6 +21,11 @@ std::vector<Error> released_errors() {
   return {
       {kOverloaded, "[node] this node is shutting down", kDraining},
       {kOverloaded, "[camera] an earlier video frame is missing: the sender continues with a key frame", kVideoGap},
+      {kDeadlineExceeded, "[node] the deadline passed while the request waited for the engine", kShed},
+      {kDeadlineExceeded, "[node] the deadline passed while the request waited here", kShed},
+      {kOverloaded, "[node] cannot reserve 50.0 % of this node's engine", kShareRefused},
+      {kOverloaded, "[store] the limit of 8 concurrent uploads is reached", kUploadsBusy},
+      {kOverloaded, "[store] a segment of 2 MB does not fit", kStoreFull},
       {kInvalidArgument, "[node] a tile to merge is no longer stored", kLostTiles},
       {kNotFound, "[node] this measurement has expired: request it again", kLostOnNode},
       {kOverloaded, "[engine] running the model needs more memory than is available", kMemoryLimit},
@@ -91,16 +96,24 @@ TEST(ErrorPhrases, TheOldNodeIsTheLastOneNamed) {
   EXPECT_EQ(too_old_among(node_too_old("other", "for codecs"), nodes), std::nullopt);
 }
 
-TEST(Refusals, TheLastNamedNodeHasFailedAndAFullStoreIsNoLackOfCapacity) {
-  const std::vector<std::string> nodes{"gw", "server"};
-  const Error full{ErrorCode::kOverloaded, "node gw: node server: [store] cannot add to the segment folder"};
-  EXPECT_EQ(failed_among(full, nodes), 1U);
+TEST(Refusals, AReceivedErrorHasTheLastNodeThatItBlames) {
+  const auto node_of = [](const char* message) { return received_error(ErrorCode::kOverloaded, message).node; };
+  EXPECT_EQ(node_of("node gw: node server: [store] cannot add to the segment folder"), "server");
+  EXPECT_EQ(node_of("node gw: node server refused the connection: too many"), "server");
+  EXPECT_EQ(node_of("node gw: [node] cannot reserve 1 of 2 Mbit/s to 'server'"), "gw");
+  EXPECT_EQ(node_of("node gw: [node] the next node 'server' cannot be reached from here"), "server");
+  EXPECT_EQ(node_of("node gw: [peer] node 'server' is too old for codecs; cannot use node 'edge'"), "server");
+  EXPECT_EQ(node_of("node server: [engine] running node 'Conv_3' failed on this node: no memory"), "server");
+  for (const char* message : {"timeout", "node ", "[peer] node '", "[node] this node is shutting down"})
+    EXPECT_EQ(node_of(message), "") << message;
+}
+
+TEST(Refusals, OnlyFieldsCountAndAFullStoreIsNoLackOfCapacity) {
+  const Error full = received_error(ErrorCode::kOverloaded, "[store] cannot add to the segment folder");
   EXPECT_FALSE(lacks_capacity(full));
-  EXPECT_EQ(failed_among({ErrorCode::kOverloaded, "node gw: node server refused the connection: too many"}, nodes), 1U);
-  const Error reserved{ErrorCode::kOverloaded, "node gw: [node] cannot reserve 1 of 2 Mbit/s to 'server'"};
-  EXPECT_EQ(failed_among(reserved, nodes), 0U);
-  EXPECT_TRUE(lacks_capacity(reserved));
-  EXPECT_EQ(failed_among({ErrorCode::kDeadlineExceeded, "timeout"}, nodes), std::nullopt);
+  EXPECT_TRUE(lacks_capacity({full.code, full.message}));
+  EXPECT_TRUE(lacks_capacity(received_error(full.code, "[store] the limit of 8 concurrent uploads is reached")));
+  EXPECT_EQ(with_node(with_context(with_node(full, "server"), "node gw"), "gw").node, "server");
 }
 
 std::vector<ErrorCode> codes_where(bool (*holds)(const Error&)) {

@@ -44,9 +44,10 @@ struct [[nodiscard]] Error {
   // One sentence: what was expected, what was found, which setting to change; "[module]" in front.
   std::string message;
   ErrorReason reason = {};
+  std::string node = {};  // The node that has refused or cannot be used; empty if none is known.
 };
 
-// The error with "context: " put before its message; the code and the reason are kept.
+// The error with "context: " put before its message; its other fields are kept.
 Error with_context(Error error, std::string_view context);
 
 // Ends the program: a value was taken from a Result that holds an error, or the other way round, which is a defect of the caller.

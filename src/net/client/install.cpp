@@ -101,7 +101,7 @@ std::uint64_t capabilities_for(const std::vector<wire::ProgramStage>& stages) {
 
 Error explain_old_steps(Error error) {
   const auto too_old = [&](std::string_view advice) {
-    return Error{error.code, fmt::format("{}; {}", error.message, advice), ErrorReason::kNodeTooOld};
+    return Error{error.code, fmt::format("{}; {}", error.message, advice), ErrorReason::kNodeTooOld, error.node};
   };
   switch (error.reason) {
     case ErrorReason::kUnknownInputHeight:

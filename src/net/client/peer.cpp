@@ -11,6 +11,7 @@
 #include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/base/refusals.h"
 #include "core/base/units.h"
 #include "net/client/control_link.h"
 #include "net/client/stage_cache.h"
@@ -164,7 +165,10 @@ void Peer::has_responded() { control_->has_responded(); }
 
 Error Peer::explain(Error error) const {
   if (error.reason == ErrorReason::kPeerFailed || error.reason == ErrorReason::kShed) return error;
-  const auto failed = [&](std::string message) { return Error{error.code, std::move(message), ErrorReason::kPeerFailed}; };
+  if (error.code == ErrorCode::kCorrupt) return with_node(std::move(error), name_);
+  const auto failed = [&](std::string message) {
+    return with_node({error.code, std::move(message), ErrorReason::kPeerFailed, error.node}, name_);
+  };
   if (options_.hide_address) {
     if (error.code == ErrorCode::kDisconnected)
       return failed(fmt::format("[peer] node '{}' is offline or cannot be reached", name_));

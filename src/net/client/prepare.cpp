@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/codec/video.h"
 #include "models/model/hub_origin.h"
 #include "models/model/streamed.h"
@@ -259,7 +260,7 @@ class ClusterClient::Preparation {
         const auto missing = client_.reach(at, {kNoDeadline, cancel_}, [&](Peer& target, const Peer::Path& via) {
           auto reply = target.missing_segments({known->hash}, {deadline_in(client_.timeout_), cancel_}, via);
           if (!reply && !via.empty() && reply.error().code == ErrorCode::kDeadlineExceeded)
-            reply = with_context(reply.error(),
+            reply = with_context(with_node(reply.error(), via.back().node),
                                  fmt::format("node '{}', or a node on the route to it, cannot be reached", via.back().node));
           return reply;
         });

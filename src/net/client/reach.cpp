@@ -9,6 +9,7 @@
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "net/client/model_fetch.h"
 #include "net/wire/piece_messages.h"
 #include "planning/cluster/routes.h"
@@ -121,7 +122,9 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
   while (slot.connecting && !patience.cancelled() && connected_.wait_until(lock, soon.deadline)) continue;
   if (slot.connecting && patience.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};
   if (slot.connecting)
-    return Error{ErrorCode::kDeadlineExceeded, fmt::format("[client] node '{}' did not respond before the deadline", entry.name)};
+    return with_node(
+        {ErrorCode::kDeadlineExceeded, fmt::format("[client] node '{}' did not respond before the deadline", entry.name)},
+        entry.name);
   if (slot.peer && slot.peer->alive()) return slot.peer;
   slot.connecting = true;
   // A dead peer goes without the lock.
@@ -155,7 +158,7 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
     for (const std::string& prefix :
          {fmt::format("[peer] node '{}' at {}: ", entry.name, address), fmt::format("[transport] connecting to {}: ", address)})
       if (cause.starts_with(prefix)) cause.erase(0, prefix.size());
-    Error error = std::move(connected).error();
+    Error error = with_node(std::move(connected).error(), entry.name);
     if (is_denial(error.code))
       return with_context(std::move(error), fmt::format("cannot use node '{}' at {}", entry.name, address));
     error.message = fmt::format("cannot reach node '{0}' at {1}: {2} (is `tideline node --name {0}` running there?)", entry.name,
@@ -218,7 +221,8 @@ Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, const B
     return target.missing_segments({hash}, {deadline_in(timeout_), cancel}, via);
   });
   if (!missing && is_behind_others && missing.error().code == ErrorCode::kDeadlineExceeded)
-    return with_context(missing.error(), fmt::format("node '{}', or a node on the route to it, cannot be reached", name));
+    return with_context(with_node(missing.error(), name),
+                        fmt::format("node '{}', or a node on the route to it, cannot be reached", name));
   TIDELINE_CHECK_OK(missing);
   if (missing->empty()) return Bytes{0};
   if (origin != nullptr && bytes.size() > wire::kPieceBytesMax)
@@ -247,8 +251,9 @@ Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, const B
     if (sent.error().code != ErrorCode::kDisconnected && sent.error().code != ErrorCode::kDeadlineExceeded) return sent.error();
     give_up = std::min(give_up, deadline_in(outage_max));
     if (Clock::now() >= give_up)
-      return with_context(sent.error(), fmt::format("the upload to node '{}' stopped at {} of {}, where the next attempt resumes",
-                                                    name, format_bytes(done), format_bytes(bytes.size())));
+      return with_context(with_node(sent.error(), name),
+                          fmt::format("the upload to node '{}' stopped at {} of {}, where the next attempt resumes", name,
+                                      format_bytes(done), format_bytes(bytes.size())));
     if (cancel.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "[client] interrupted"};
   }
   return Bytes{bytes.size() - missing->front().have_bytes};

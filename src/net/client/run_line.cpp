@@ -6,6 +6,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "core/platform/batch_scope.h"
 
 namespace tideline {
@@ -78,7 +79,7 @@ Status RunLine::dispatch(const Frame& frame) {
   const SteadyTime arrived = Clock::now();
   const std::uint64_t id = frame.header.request_id;
   const auto strange = [&](std::string_view what) {
-    return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' {}", name_, what)};
+    return with_node({ErrorCode::kCorrupt, fmt::format("[peer] node '{}' {}", name_, what)}, name_);
   };
   switch (frame.header.type) {
     case wire::FrameType::kGoodbye: return channel_->skip_payload(frame, deadline_in(kAnswerGrace));

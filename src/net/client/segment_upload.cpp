@@ -8,6 +8,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/mutex.h"
+#include "core/base/refusals.h"
 #include "core/platform/thread_pool.h"
 #include "net/client/divided_file.h"
 #include "net/client/peer.h"
@@ -71,7 +72,8 @@ class SegmentUpload {
   };
 
   Error misbehaves(std::string_view how) const {
-    return {ErrorCode::kCorrupt, fmt::format("[peer] node '{}' {}", via_.empty() ? peer_.name() : via_.back().node, how)};
+    const std::string node = via_.empty() ? peer_.name() : via_.back().node;
+    return with_node({ErrorCode::kCorrupt, fmt::format("[peer] node '{}' {}", node, how)}, node);
   }
 
   template <class Reply, class Request>

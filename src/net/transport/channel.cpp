@@ -6,6 +6,7 @@
 
 #include "core/base/check.h"
 #include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "net/transport/tls/session.h"
 #include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
@@ -78,7 +79,7 @@ Result<wire::Hello> Channel::greet(const wire::Hello& ours, SteadyTime deadline)
   TIDELINE_TRY(auto theirs, receive_hello(deadline));
   if (theirs.status != 0) {
     const ErrorCode code = is_error_code(theirs.status) ? static_cast<ErrorCode>(theirs.status) : ErrorCode::kInternal;
-    Error refusal = received_error(code, theirs.message);
+    Error refusal = with_node(received_error(code, theirs.message), theirs.name);
     if (refusal.reason == ErrorReason::kNone) refusal.reason = ErrorReason::kReportedByNode;
     return with_context(std::move(refusal), "node " + theirs.name + " refused the connection");
   }

@@ -7,6 +7,7 @@
 
 #include "core/base/error_phrases.h"
 #include "core/base/name.h"
+#include "core/base/refusals.h"
 #include "net/wire/coding.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
@@ -456,7 +457,7 @@ Error to_error(const ErrorMessage& message) {
   Error error = received_error(message.code, message.message);
   if (message.node.empty()) return error;
   if (error.reason == ErrorReason::kNone) error.reason = ErrorReason::kReportedByNode;
-  return with_context(std::move(error), "node " + message.node);
+  return with_context(with_node(std::move(error), message.node), "node " + message.node);
 }
 
 Result<WireTensor> coded_tensor(std::uint16_t index, DType dtype, std::span<const std::int64_t> shape, std::uint64_t bytes) {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 
 namespace tideline {
@@ -178,16 +179,19 @@ Status ShareBook::Booking::change(const wire::Share& share) {
   const auto total = static_cast<double>(share.link_total_bytes_per_s);
   const std::lock_guard lock(book_.mutex_);
   if (const auto others = book_.engine_.obstacle(account(), ppm, limits::kShareMax))
-    return Error{ErrorCode::kOverloaded, fmt::format("[node] cannot reserve {:.1f} % of this node's engine: {:.1f} % is already "
-                                                     "reserved; request less, or stop other tasks",
-                                                     1e-4 * ppm, 1e-4 * *others)};
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("[node] cannot reserve {:.1f} % of this node's engine: {:.1f} % is already "
+                             "reserved; request less, or stop other tasks",
+                             1e-4 * ppm, 1e-4 * *others),
+                 ErrorReason::kShareRefused};
   if (bytes > 0 || book_.links_.contains(holder_.next)) {
     Link& link = book_.links_[holder_.next];
     if (const auto others = link.shares.obstacle(account(), bytes, total))
       return Error{ErrorCode::kOverloaded,
                    fmt::format("[node] cannot reserve {:.3f} of {:.3f} Mbit/s to '{}': {:.3f} is already "
                                "reserved; request less, or stop other tasks",
-                               8e-6 * static_cast<double>(bytes), 8e-6 * total, holder_.next, 8e-6 * *others)};
+                               8e-6 * static_cast<double>(bytes), 8e-6 * total, holder_.next, 8e-6 * *others),
+                   ErrorReason::kShareRefused};
     link.shares.set(*this, bytes, burst_of(share), 1);
     if (bytes > 0) link.load->set_speed(total);
     if (link.shares.accounts.empty()) book_.links_.erase(holder_.next);

@@ -10,7 +10,6 @@
 #include "core/base/frozen_costs.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
-#include "core/base/refusals.h"
 #include "core/codec/video.h"
 #include "net/client/uploads.h"
 #include "runtime/adapt/model_replanner.h"
@@ -43,10 +42,8 @@ bool is_planned_around(const Error& error, const AdaptiveOptions& options) {
 bool is_server_refusal(const Error& error, const AdaptiveOptions& options) {
   if (error.code == ErrorCode::kInvalidArgument && error.reason == ErrorReason::kNone) return false;
   if (is_planned_around(error, options)) return false;
-  std::vector<std::string> names(options.cluster.nodes.size());
-  std::ranges::transform(options.cluster.nodes, names.begin(), &Node::name);
-  const std::optional<std::size_t> node = failed_among(error, names);
-  return node && *node != static_cast<std::size_t>(options.cluster.source);
+  const std::size_t node = node_index(options.cluster, error.node);
+  return node < options.cluster.nodes.size() && node != static_cast<std::size_t>(options.cluster.source);
 }
 
 }  // namespace

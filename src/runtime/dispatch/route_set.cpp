@@ -163,13 +163,11 @@ bool RouteSet::handle_refusal(const Error& error, Millis now) {
 }
 
 std::vector<SessionKey> RouteSet::in_the_way(const Error& refusal) const {
-  std::vector<std::string> names;
-  for (const Session& session : sessions_) std::ranges::copy(session.route.nodes, std::back_inserter(names));
-  const std::optional<std::size_t> node = failed_among(refusal, names);
+  const auto uses_node = [&](const auto& holder) { return std::ranges::count(holder.route.nodes, refusal.node) > 0; };
+  const bool is_node_known = std::ranges::any_of(sessions_, uses_node);
   std::vector<SessionKey> keys;
   for (const Entry& entry : present_)
-    if (entry.session != 0 && (!node || entry.route.nodes.empty() || std::ranges::count(entry.route.nodes, names[*node]) > 0))
-      keys.push_back(entry.session);
+    if (entry.session != 0 && (!is_node_known || entry.route.nodes.empty() || uses_node(entry))) keys.push_back(entry.session);
   return keys;
 }
 

@@ -10,6 +10,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/error_reason.h"
+
 namespace tideline::dispatch {
 namespace {
 
@@ -19,8 +21,8 @@ WantedRoute planned_on(PlanKey plan, const std::string& node, std::uint32_t ppm 
 WantedRoute standby_on(PlanKey plan, const std::string& node) { return {plan, node, {node}}; }
 
 Error lost_connection() { return {ErrorCode::kDisconnected, "no connection"}; }
-Error full_memory(const std::string& node) { return {ErrorCode::kOverloaded, "node " + node + ": out of memory"}; }
-Error full_shares(const std::string& node) { return {ErrorCode::kOverloaded, "node " + node + ": [node] cannot reserve 50 %"}; }
+Error full_memory(const std::string& node) { return {ErrorCode::kOverloaded, "out of memory", ErrorReason::kMemoryLimit, node}; }
+Error full_shares(const std::string& node) { return {ErrorCode::kOverloaded, "no share", ErrorReason::kShareRefused, node}; }
 
 // The actions with their sessions. Installations and warm-ups have these outcomes, and succeed after those.
 std::string settle(RouteSet& routes, std::deque<Status> outcomes = {}, double now_ms = 0) {

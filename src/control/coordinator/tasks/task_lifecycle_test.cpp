@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/error_reason.h"
+
 namespace tideline::fleet::lifecycle {
 namespace {
 
@@ -106,7 +108,8 @@ TEST_F(LifecycleTest, AFailureThatMayPassIsReportedAfterTheRetriesAndAnotherAtOn
   EXPECT_EQ(on(DeployFailed{.error = gone(), .can_avoid = true}), Action::kReport);
   on(Assigned{.has_other_nodes = true});
   on(Checked{});
-  EXPECT_EQ(on(DeployFailed{.error = {ErrorCode::kOverloaded, "[store] full"}, .can_avoid = true}), Action::kReport);
+  EXPECT_EQ(on(DeployFailed{.error = {ErrorCode::kOverloaded, "full", ErrorReason::kStoreFull}, .can_avoid = true}),
+            Action::kReport);
   EXPECT_TRUE(state_.has_runner());
 }
 

@@ -36,9 +36,8 @@ bool is_outdated(const NodeRefusal& refusal, std::size_t node, const Cluster& wh
 }  // namespace
 
 std::optional<std::size_t> failed_node(const Error& error, const Cluster& cluster) {
-  std::vector<std::string> names;
-  for (const Node& node : cluster.nodes) names.push_back(node.name);
-  return failed_among(error, names);
+  const std::size_t node = node_index(cluster, error.node);
+  return node < cluster.nodes.size() ? std::optional(node) : std::nullopt;
 }
 
 std::vector<std::size_t> TaskRefusals::suspects(const ManagedTask& task, const Place& place, const Error& error) const {
