@@ -216,8 +216,12 @@ Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Wo
     }
     const SteadyTime ended = Clock::now();
     // A run that has timed out gives only a lower bound.
-    if (ran || (ran.error().code == ErrorCode::kDeadlineExceeded && ended - started > times.estimate().typical))
+    const bool has_timed_out = !ran && ran.error().code == ErrorCode::kDeadlineExceeded;
+    if (ran || (has_timed_out && ended - started > times.estimate().typical))
       times.add(ended - started);
+    else if (has_timed_out)
+      ran =
+          Error{ErrorCode::kDeadlineExceeded, "[node] the run had too little time left, and would not finish before its timeout"};
     turn->end(ended, ran.has_value());
     claim.has_run = true;
     claim.computed += ended - started;

@@ -25,7 +25,9 @@ CutTimes cut_times_of(const RouteCuts& cuts, const InferResponse& response) {
 
 Ending ending_of(const Route& route, const Result<InferResponse>& outcome) {
   if (!outcome && is_dropped_frame(outcome.error())) return {Ending::Kind::kDropped};
-  if (!outcome && outcome.error().reason == ErrorReason::kShed) return {.kind = Ending::Kind::kTimeout, .was_shed = true};
+  // A full gateway is no reason for a deeper cut.
+  if (!outcome && outcome.error().reason == ErrorReason::kShed)
+    return {.kind = Ending::Kind::kTimeout, .was_shed = outcome.error().node != route.terms.cuts.gateway};
   if (!outcome) return {outcome.error().code == ErrorCode::kDeadlineExceeded ? Ending::Kind::kTimeout : Ending::Kind::kFailure};
   // An early exit or a cache at the first node says nothing about the route.
   if (outcome->stages.size() <= 1 && (outcome->ending > 0 || !outcome->caches.empty())) return {Ending::Kind::kShortCut};
