@@ -163,10 +163,10 @@ void RunQueue::start(SteadyTime now, Entries::iterator waiting) {
   Entry& entry = running_.insert(waiting_.extract(waiting)).position->second;
   Job& job = entry.demand.job;
   // Brief requests of other tasks would preempt every run of a starved one.
-  if (entry.task->misses >= kStarvedMisses) job.may_drop = false;
+  job.is_starved = entry.task->misses >= kStarvedMisses;
   entry.demand.connection_requests = nullptr;
   entry.started = now;
-  entry.is_preemptible = job.standing != Standing::kReserved || job.is_hopeless(now);
+  entry.is_preemptible = job.standing != Standing::kReserved || job.may_drop || job.is_hopeless(now);
   free_ -= entry.demand.workers;
   std::exchange(entry.waiter, nullptr)->start(entry.is_preemptible);
 }

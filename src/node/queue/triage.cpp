@@ -183,7 +183,12 @@ bool preempts(const Job& waiting, const Job& running, Nanos elapsed, SteadyTime 
   if (running.is_hopeless(now - elapsed)) return true;
   if (tier_of(waiting.standing) != tier_of(running.standing)) return waiting.standing < running.standing;
   if (running.standing == Standing::kSpare) return shares_priorities(waiting, running) && waiting.priority > running.priority;
-  if (running.standing != Standing::kGuaranteed || waiting.standing != Standing::kReserved || waiting.tenant == running.tenant ||
+  if (waiting.tenant == running.tenant) {
+    const Nanos rest = std::max(Nanos(0), running.run.typical - elapsed);
+    return waiting.priority > running.priority && waiting.may_drop && !is_protected(running) &&
+           waiting.is_hopeless(now + rest + waiting.run.spread);
+  }
+  if (running.standing != Standing::kGuaranteed || waiting.standing != Standing::kReserved ||
       waiting.tenant_use >= running.tenant_use)
     return false;
   // An older caller does not say how long its reserved request can wait.

@@ -43,9 +43,10 @@ struct Job {
   double tenant_use = 0;
   double caller_use = 0;       // Within tenant 0: the recent worker time of all tasks of its caller.
   bool has_successor = false;  // A later request of its connection waits for it.
+  bool is_starved = false;     // Of a run: late results are all that its task gets.
 
   // From then on its result is of no use.
-  SteadyTime limit() const { return may_drop ? deadline : timeout; }
+  SteadyTime limit() const { return may_drop && !is_starved ? deadline : timeout; }
   bool is_hopeless(SteadyTime now) const { return now + run.typical > limit(); }
 };
 

@@ -88,6 +88,21 @@ TEST(TriageRule, AClaimedGuaranteeYieldsToAnotherTenantsReservation) {
   EXPECT_FALSE(preempts(jobs[1], jobs[0], 0ms, kNow)) << "it can wait";
 }
 
+TEST(TriageRule, AnImportantFrameStopsALesserRunOfItsFleetOnlyIfItCannotWait) {
+  std::vector<Job> jobs = frames_due_in({500, 150});
+  Job &running = jobs[0], &waiting = jobs[1];
+  EXPECT_FALSE(preempts(waiting, running, 10ms, kNow));
+  waiting.priority = 5;
+  EXPECT_TRUE(preempts(waiting, running, 10ms, kNow));
+  EXPECT_FALSE(preempts(waiting, running, 60ms, kNow));
+  ++waiting.tenant;
+  EXPECT_FALSE(preempts(waiting, running, 10ms, kNow));
+  --waiting.tenant;
+  running.may_drop = false;
+  running.task_use = 0.4;
+  EXPECT_FALSE(preempts(waiting, running, 10ms, kNow));
+}
+
 // Tries every subset. REQUIRES: the jobs are in the order of their deadlines.
 std::size_t most_on_time(const std::vector<Job>& jobs) {
   std::size_t most = 0;
