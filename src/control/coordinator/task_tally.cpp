@@ -33,6 +33,7 @@ std::map<std::string, double> UseTally::used() const {
 
 RequestCounts& TaskTally::part_of(SteadyTime now) {
   const std::int64_t number = now.time_since_epoch() / kPart;
+  if (!first_request_) first_request_ = now;
   Part& part = parts_[static_cast<std::size_t>(number) % parts_.size()];
   if (part.number != number) part = {.number = number, .counts = {}};
   return part.counts;
@@ -169,6 +170,11 @@ RequestCounts TaskTally::recent(SteadyTime now, std::chrono::minutes time) const
     sum.failed += part.counts.failed;
   }
   return sum;
+}
+
+Millis TaskTally::recent_length(SteadyTime now, std::chrono::minutes time) const {
+  const std::scoped_lock lock(mutex_);
+  return std::min<Millis>(time - kPart + now.time_since_epoch() % kPart, now - first_request_.value_or(now));
 }
 
 std::optional<std::string> TaskTally::failing(Millis deadline, SteadyTime now) const {

@@ -101,6 +101,8 @@ class TaskTally {
   std::string last_failure() const;
   // In whole half minutes, of which the last is incomplete.
   RequestCounts recent(SteadyTime now, std::chrono::minutes time = kRecent) const;
+  // The length of that time, or less if the task's first request has ended later.
+  Millis recent_length(SteadyTime now, std::chrono::minutes time) const;
   // Results on time a second, in the last ten whole seconds, or since the task began.
   double achieved_hz(SteadyTime now) const;
   // Why nothing is answered: requests have failed for some deadlines, and none was answered since.
@@ -130,6 +132,7 @@ class TaskTally {
   std::uint64_t wrong_ = 0;
   std::optional<Error> first_failure_;
   std::string last_failure_;
+  std::optional<SteadyTime> first_request_;
   std::optional<SteadyTime> fails_since_;
   std::optional<SteadyTime> last_result_;
   std::optional<SteadyTime> outage_noted_;

@@ -42,6 +42,22 @@ TEST_F(ObservedTest, ACameraLoadThatHasStoppedItsTaskExpires) {
   EXPECT_THAT(log_, has_line("does not fit with its camera's measured load"));
 }
 
+TEST_F(ObservedTest, ABacklogCountsAgainstATaskThatDropsNothing) {
+  start(camera("door"));
+  ManagedTask& door = task("door");
+  door.task.drop = "none";
+  door.task.rate_hz = 2;
+  const auto share_after = [&](Millis latency) {
+    for (int second = 0; second < 80; ++second) {
+      door.io.tally->answered(latency, door.task.deadline);
+      clock_.advance(1s);
+    }
+    return achieved_share(door, clock_.now()).value_or(-1);
+  };
+  EXPECT_EQ(share_after(door.task.deadline / 2), 1) << "its source sends no more";
+  EXPECT_NEAR(share_after(2 * door.task.deadline), 0.5, 0.02);
+}
+
 RateWindow window_with(std::uint64_t on_time, std::uint64_t dropped = 0) {
   return {.length = 10s, .wanted_hz = 5, .counts = {.requests = on_time + dropped, .dropped = dropped}};
 }

@@ -16,11 +16,15 @@ constexpr double kQueueingLoad = 0.8, kNotableDelay = 0.1;
 }  // namespace
 
 std::optional<double> achieved_share(const ManagedTask& task, SteadyTime now) {
-  const RequestCounts counts = task.io.tally->recent(now, std::chrono::minutes(1));
+  constexpr std::chrono::minutes kTime{1};
+  const RequestCounts counts = task.io.tally->recent(now, kTime);
   if (counts.requests == 0) return std::nullopt;
-  // A task that drops nothing wants its late results too, and a lowered rate would cost it some.
-  const std::uint64_t missed = counts.dropped + (counts.dropped == 0 && task.task.drop == "none" ? counts.failed : counts.late);
-  return 1 - static_cast<double>(missed) / static_cast<double>(counts.requests);
+  auto requests = static_cast<double>(counts.requests);
+  if (counts.dropped > 0 || task.task.drop != "none") return 1 - static_cast<double>(counts.dropped + counts.late) / requests;
+  // A task that drops nothing wants its late results too. If most are late, further requests wait in its backlog.
+  if (2 * counts.late > counts.requests)
+    requests = std::max(requests, task.task.rate_hz * task.io.tally->recent_length(now, kTime).count() / 1e3);
+  return static_cast<double>(counts.requests - counts.failed) / requests;
 }
 
 double SlowNodes::Load::from(std::int64_t priority) const {

@@ -11,7 +11,8 @@
 
 namespace tideline::fleet {
 
-// The part of its requests that have given a useful result in the last minute. Nothing: it has had none.
+// The part of its requests that have given a useful result in the last minute, a backlog included.
+// Nothing: it has had none.
 std::optional<double> achieved_share(const ManagedTask& task, SteadyTime now);
 
 class SlowNodes {
