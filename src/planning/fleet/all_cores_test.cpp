@@ -55,7 +55,7 @@ TEST_F(AllCores, OnlyADeadlineThatNeedsThemReservesThem) {
 TEST_F(AllCores, ARefusalAdvisesANewProfileOnlyIfThatCouldHelp) {
   const auto advises = [&](const CoreSpeeds& speeds, const std::string& deadline, bool has_speeds) {
     EXPECT_EQ(admitted(speeds, {"rate: 1/s, deadline: " + deadline}, has_speeds), 0);
-    return refusal_.find("node 'box' can use several cores for a request, run `tideline profile --cluster`") != std::string::npos;
+    return refusal_.find("node 'box' can use several cores for a request, measure it again") != std::string::npos;
   };
   EXPECT_TRUE(advises({4, 1, 1, true}, "180ms", true)) << refusal_;
   EXPECT_TRUE(advises({4, 1, 1}, "180ms", false)) << refusal_;

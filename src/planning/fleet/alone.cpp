@@ -100,8 +100,10 @@ std::string cores_advice(const Fleet& fleet, const FleetProfiles& profiles, cons
   if (profile == nullptr || profile->threads > 1 || (profile->speeds && !profile->speeds->is_provisional) ||
       latency / workers_of(fleet, profiles, node) > task.time_left())
     return {};
-  return fmt::format("; if node '{}' can use several cores for a request, run `tideline profile --cluster` while it is idle",
-                     fleet.cluster.nodes[node].name);
+  return fmt::format(
+      "; if node '{}' can use several cores for a request, measure it again while it is idle: delete its "
+      "*.profile.json in CLUSTER_FILE.profiles",
+      fleet.cluster.nodes[node].name);
 }
 
 // `limit_hz`: set to what the nodes can compute, if the rate is what is impossible.

@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 #include <numeric>
+#include <utility>
 
 #include <gtest/gtest.h>
 
@@ -86,6 +87,17 @@ TEST(Speeds, ThreadsThatAreClearlySlowerThanOneAreProvisional) {
   EXPECT_EQ(speeds_with({2, 2, 2}, {50, 60, 90}), (CoreSpeeds{2, 0.6, 1, false}));
   EXPECT_FALSE(speeds_with({2, 2, 2}, {110}).is_provisional);
   EXPECT_TRUE(speeds_with({2, 2, 2}, {162}).is_provisional);
+}
+
+TEST(Speeds, OnlyAMeasurementWithoutAGainIsRepeated) {
+  for (const double first_ms : {118, 70}) {
+    double lone_ms = first_ms;
+    const auto measure = [&](int workers, int threads) {
+      const std::vector<double> times{threads > 1 ? std::exchange(lone_ms, 60) : 100};
+      return std::vector<RunSamples>(static_cast<std::size_t>(workers), {times, times, times});
+    };
+    EXPECT_EQ(speeds_of(measure, {2, 2, 2}, Millis(100)).value().speeds.lone, first_ms > 100 ? 0.6 : 0.7);
+  }
 }
 
 TEST(Speeds, AQuotaBelowOneCoreSlowsEveryRun) { EXPECT_EQ(speeds_with({1, 1, 0.5}, {}), (CoreSpeeds{1, 2, 2, false})); }

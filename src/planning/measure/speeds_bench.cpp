@@ -101,6 +101,17 @@ double joint_ms(const std::vector<RunSamples>& workers, std::vector<double> RunS
   return static_cast<double>(workers.size()) / rate;
 }
 
+// Not the lower quartile: threads that wait for each other vary more than one does, and requests pay for that.
+double lone_ms(const RunSamples& runs) { return quantile(runs.wall, 0.5, QuantileRule::kLinear); }
+
+// A short stall of one core hides the whole gain, and leaves no other trace. So it takes two measurements to find none.
+Result<RunSamples> measure_lone(const RunSampler& measure, int cores, double one_thread_ms) {
+  TIDELINE_TRY(const auto first, measure(1, cores));
+  if (kDisturbed * lone_ms(first.front()) < one_thread_ms) return first.front();
+  TIDELINE_TRY(const auto second, measure(1, cores));
+  return std::ranges::min(first.front(), second.front(), {}, lone_ms);
+}
+
 // A short profile has timed a session's second run, in which the engine allocates its memory anew, and with kernels traced.
 void shorten_network(Profile& profile, SegmentRange network, double factor) {
   const Millis before = profile.whole;
@@ -131,10 +142,9 @@ Result<MeasuredSpeeds> speeds_of(const RunSampler& measure, const CoreSupply& su
     speeds.is_provisional = true;
     return MeasuredSpeeds{speeds, Millis(unit)};
   }
-  TIDELINE_TRY(const auto lone, measure(1, cores));
-  // Not the lower quartile: threads that wait for each other vary more than one does, and requests pay for that.
-  speeds.lone = std::max(quantile(lone.front().wall, 0.5, QuantileRule::kLinear) / unit, 1.0 / cores);
-  speeds.is_provisional |= joint_ms(full, &RunSamples::wall) > kDisturbed * on_core || is_starved(lone.front());
+  TIDELINE_TRY(const RunSamples lone, measure_lone(measure, cores, full_ms));
+  speeds.lone = std::max(lone_ms(lone) / unit, 1.0 / cores);
+  speeds.is_provisional |= joint_ms(full, &RunSamples::wall) > kDisturbed * on_core || is_starved(lone);
   // Only the calling thread's wait is known. Another one has waited if they are clearly slower together than one alone.
   speeds.is_provisional |= speeds.lone > kDisturbed * full_ms / unit;
   return MeasuredSpeeds{speeds, Millis(unit)};
