@@ -78,7 +78,7 @@ class DetectorSize(Commands):
             {"name": "gateway", "tier": "edge", "address": node.address, "slowdown": 1000}]})
         self.create("--cluster", "slow.yaml")
         self.wait_until(self.watch, lambda: self.events("events.jsonl"))
-        self.assertIn("because a run at 640 x 384 takes", self.log.read_text())
+        self.assertIn("because at 640 x 384 it takes", self.log.read_text())
         self.assertLess(self.size()[0], 640)
 
     def test_an_export_that_cannot_be_resized_stays_as_it_is(self):

@@ -29,6 +29,7 @@ namespace {
 // YOLOX's coarsest stride, the side that it was trained at, and half of that.
 constexpr std::uint32_t kSideStep = 32, kFullSide = 640, kSmallestSide = 320;
 // A visit needs two results, and its first frame may wait for a third run. That leaves time to report it within 2 s.
+constexpr double kRunsPerVisit = 3;
 constexpr Millis kDetectorRunMax{500};
 // Of the scale that a camera would have in an input of its own shape.
 constexpr double kShapeScaleMin = 0.9;
@@ -188,14 +189,22 @@ DetectorSize size_for_speed(DetectorSize frame, DetectorSize measured, Millis ru
   return size;
 }
 
+Millis run_for_visits(Millis lone, Millis busy, int workers, Millis frame_period) {
+  return lone <= frame_period ? lone : std::max(lone, (busy + (kRunsPerVisit - 1) * busy / workers) / kRunsPerVisit);
+}
+
 Millis quickest_run(const fleet::Fleet& fleet, const fleet::FleetProfiles& profiles) {
   const fleet::FleetTask& task = fleet.tasks.front();
   Millis quickest = Millis::max();
-  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node)
-    if (const Profile* const profile = profiles.of_task(task)[node])
-      quickest = std::min(
-          quickest, fleet.cluster.nodes[node].slowdown *
-                        segment_time(for_lone_request(*profile), 0, static_cast<std::uint32_t>(profile->blocks.size()) - 1));
+  for (std::size_t node = 0; node < fleet.cluster.nodes.size(); ++node) {
+    const Profile* const profile = profiles.of_task(task)[node];
+    if (profile == nullptr) continue;
+    const auto run = [&](const Profile& times) {
+      return fleet.cluster.nodes[node].slowdown * segment_time(times, 0, static_cast<std::uint32_t>(times.blocks.size()) - 1);
+    };
+    quickest = std::min(quickest, run_for_visits(run(for_lone_request(*profile)), run(under_full_load(*profile)),
+                                                 profile->speeds ? profile->speeds->cores : 1, Millis(1e3 / task.rate_hz)));
+  }
   return quickest;
 }
 
@@ -213,7 +222,8 @@ Result<std::string> fit_detector(Site& site, const DetectorFit& fit, const Contr
   if (resized) {
     TIDELINE_TRY(const Millis run, fit.measure(*resized));
     if (const DetectorSize smaller = size_for_speed(frame, size, run); smaller != size) {
-      reason = fmt::format(", because a run at {} x {} takes {:.2f} s", size.width, size.height, run.count() / 1e3);
+      reason = fmt::format(", because at {} x {} it takes {:.1f} s to detect a visit", size.width, size.height,
+                           kRunsPerVisit * run.count() / 1e3);
       size = smaller;
       resized = with_detector_size(site, size, fit.folder, control);
     }

@@ -25,7 +25,10 @@ Result<DetectorSize> parse_detector_size(std::string_view text);
 DetectorSize size_for_frame(DetectorSize frame, std::uint32_t side);
 // The largest of those that runs in time if `measured` takes `run`, or else the smallest that is allowed.
 DetectorSize size_for_speed(DetectorSize frame, DetectorSize measured, Millis run);
-// Of the first task's model, on the quickest node.
+// A third of the time that it takes to detect a visit: a wait for a worker, and two results. That is one lone run if it ends
+// before the next frame comes. Otherwise frames keep all workers busy.
+Millis run_for_visits(Millis lone, Millis busy, int workers, Millis frame_period);
+// The same for the first task's model, on the quickest node.
 Millis quickest_run(const fleet::Fleet& fleet, const fleet::FleetProfiles& profiles);
 
 struct DetectorFit {

@@ -20,6 +20,16 @@ TEST(DetectorSizes, TheLargestThatRunsInHalfASecondIsChosen) {
   EXPECT_EQ(chosen(60'000), (DetectorSize{320, 192}));
 }
 
+TEST(DetectorSizes, FramesThatOverlapGetOneCoreEach) {
+  const auto run = [](double lone, double busy, int workers) {
+    return run_for_visits(Millis(lone), Millis(busy), workers, Millis(200)).count();
+  };
+  EXPECT_DOUBLE_EQ(run(190, 1500, 8), 190);
+  EXPECT_DOUBLE_EQ(run(490, 900, 2), 600);
+  EXPECT_DOUBLE_EQ(run(450, 1500, 4), 750);
+  EXPECT_DOUBLE_EQ(run(1500, 1500, 1), 1500);
+}
+
 TEST(DetectorSizes, OnlyMultiplesOfTheStrideAreAccepted) {
   EXPECT_EQ(parse_detector_size("416").value(), (DetectorSize{416, 0}));
   EXPECT_EQ(parse_detector_size("192x640").value(), (DetectorSize{192, 640}));
