@@ -25,13 +25,18 @@ class OnANode(SiteTest):
         frames = {"node_source": "task"} if self.is_on_node else source
         self.site.write_tasks(task={"frames": frames, "events": [self.site.sink(COORDINATOR)], **keys})
 
+    def write_model(self, factor):
+        site = self.site
+        site.write_graph("sum", [("Flatten", ["x"], ["flat"]), ("MatMul", ["flat", "w"], ["y"])], {"x": [1, 4, 2]}, {"y": [1, 1]},
+                         w=factor * sensors.WEIGHTS)
+        site.write("sum.yaml", {"input": READINGS, "values": [{"name": "sum"}]})
+        site.models.clear()
+        site.add_model("sum")
+
     def start_sensor(self, **keys):
         """Its rate is too high for the gateway alone."""
         site = self.site
-        site.write_graph("sum", [("Flatten", ["x"], ["flat"]), ("MatMul", ["flat", "w"], ["y"])], {"x": [1, 4, 2]}, {"y": [1, 1]},
-                         w=sensors.WEIGHTS)
-        site.write("sum.yaml", {"input": READINGS, "values": [{"name": "sum"}]})
-        site.add_model("sum")
+        self.write_model(1)
         cluster = json.loads((self.folder / "site.yaml").read_text())
         cluster["nodes"][0]["workers"] = 1
         site.write("site.yaml", cluster)
@@ -60,6 +65,22 @@ class OnANode(SiteTest):
         time.sleep(4)
         self.site.server.start()
         self.expect_all_results()
+
+    def test_a_command_outlasts_new_weights_during_an_outage(self):
+        site = self.site
+        self.start_sensor()
+        before = sensors.expected(self.rows)
+        site.server.stop(signal.SIGKILL)
+        site.wait_for_task("task", lambda task: task["state"] == "down")
+        self.write_model(2)
+        site.run("fleet", "reload", "fleet.yaml")
+        self.send_readings()
+        # Longer than a node keeps the command of a removed task.
+        time.sleep(5)
+        self.send_readings()
+        site.server.start()
+        expected = before + [2 * result for result in sensors.expected(self.rows)[len(before):]]
+        self.assertEqual(sensors.results(site.wait_for_events(COORDINATOR, "task", len(expected))), expected)
 
     def test_a_sensor_that_may_drop_windows_gets_a_lower_rate(self):
         self.start_sensor(drop="oldest")

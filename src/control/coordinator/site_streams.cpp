@@ -539,7 +539,7 @@ SiteStreams::Poll SiteStreams::next_poll(std::size_t node, bool has_cursor) {
     if (poll.streams.size() == limits::kNodeConnectionsMax) break;
     if (!stream->listener || !secure(*stream, secured)) continue;
     const StreamProgress& progress = stream->progress;
-    if (progress.unsecured() > 0 || stream->is_retired)
+    if (progress.unsecured() > 0 || (stream->is_retired && !awaits_successor(*stream, site(node))))
       poll.request.patience_ms = static_cast<std::uint32_t>(kAcknowledgePeriod.count());
     else if (stream->wish == Wish::kAsItIs && stream->unlogged == 0)
       ++settled;
@@ -614,6 +614,15 @@ void SiteStreams::take(Stream& stream, std::uint64_t run, const wire::StreamAnsw
   note_lost(stream, 1, taken.error().message);
 }
 
+bool SiteStreams::awaits_successor(const Stream& stream, const Site& at) {
+  return stream.is_drained && stream.exists && std::ranges::any_of(at.streams, [&](const auto& entry) {
+           const Stream& next = *entry.second;
+           // The state file does not store a stream's source.
+           const bool has_same_source = !next.camera.empty() && (stream.camera.empty() || stream.camera == next.camera);
+           return !next.is_retired && !next.was_there && next.stored.task == stream.stored.task && has_same_source;
+         });
+}
+
 void SiteStreams::note_state(Stream& stream, const wire::StreamNews::Stream& told, Site& at) {
   // The node's count starts again, or goes back, with its store.
   if (told.lost > stream.stored.node_lost)
@@ -635,7 +644,7 @@ void SiteStreams::note_state(Stream& stream, const wire::StreamNews::Stream& tol
   // Until the node has confirmed the pause it may add results.
   if (!stream.is_retired || stream.wish != Wish::kAsItIs || has_more) return;
   stream.is_drained = true;
-  if (told.waiting == 0) stream.wish = Wish::kEnd;
+  if (told.waiting == 0 && !awaits_successor(stream, at)) stream.wish = Wish::kEnd;
 }
 
 Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const CancelToken& news) {

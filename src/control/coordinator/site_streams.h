@@ -4,7 +4,7 @@
 //   - A node goes on alone, so a request to pause or end a stream is repeated until the node has confirmed it.
 //   - A result is acknowledged when the sinks have secured it. After a crash the last ones are fetched again, with the same ids.
 //   - All results of a stream have one format (result_format.h). When a task's format changes, it gets a new stream and the old
-//     one is retired: paused, drained before its successor is read, and then ended.
+//     one is retired: paused, drained before its successor is read, and ended once that has run.
 //   - A stream's id identifies its fleet and its node stores its format, so that one which the state has lost is found and
 //   retired.
 //   - Every request carries the fleet's term (fleet_term.h).
@@ -181,6 +181,8 @@ class SiteStreams {
   static void fit_to_node(Poll& poll, const Site& at, const Peer& peer);
   void note_lost(Stream& stream, std::uint64_t count, std::string why);
   static void log_lost(Stream& stream);
+  // A node keeps a sensor's command and its readings only for a stream that exists, so an edit's successor must take them first.
+  static bool awaits_successor(const Stream& stream, const Site& at);
   void note_state(Stream& stream, const wire::StreamNews::Stream& told, Site& at);
 
   // The source's stream that a stream of another owner would duplicate; null: there is none. With mutex_.
