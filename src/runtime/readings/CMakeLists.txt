@@ -4,4 +4,4 @@ tideline_library(readings
   DEPENDS tideline_base tideline_endpoints tideline_load tideline_pipeline tideline_platform tideline_series tideline_sinks
   PRIVATE fmt::fmt protobuf::libprotobuf)
 target_include_directories(tideline_readings SYSTEM PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/../pipeline")
-tideline_test(readings_test SOURCES stored_readings_test.cpp DEPENDS tideline_readings)
+tideline_test(readings_test SOURCES command_reader_test.cpp stored_readings_test.cpp DEPENDS tideline_readings)

@@ -61,8 +61,12 @@ bool CommandReader::run_once() {
   bool is_line_start = true;
   const CommandEnd end = read_command_output(command_, stop_, [&](std::string_view piece) {
     if (piece.empty()) return true;
+    const SteadyTime now = std::chrono::steady_clock::now();
     // A head that is still growing goes on in the piece.
-    listeners_.each([&](Listener& listener) { listener.on_output(piece, head.text(), is_line_start || !head.is_complete()); });
+    listeners_.each([&](Listener& listener) {
+      listener.on_output(piece, head.text(), is_line_start || !head.is_complete(), now - blocked_);
+    });
+    blocked_ += std::chrono::steady_clock::now() - now;
     head.add(piece);
     is_line_start = piece.ends_with('\n');
     return true;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "core/base/cancel.h"
+#include "core/base/units.h"
 #include "runtime/pipeline/listeners.h"
 
 namespace tideline {
@@ -21,8 +22,8 @@ class CommandReader {
    public:
     virtual ~Listener() = default;
     // `head`: the lines before the first reading of this run, if `piece` comes after them: a listener that has joined late needs
-    // the header. `is_line_start`: of `piece`.
-    virtual void on_output(std::string_view piece, std::string_view head, bool is_line_start) = 0;
+    // the header. `is_line_start`: of `piece`. `written`: by a clock that stands still while any listener holds the command up.
+    virtual void on_output(std::string_view piece, std::string_view head, bool is_line_start, SteadyTime written) = 0;
     virtual void on_end(const std::string& why, bool is_success) = 0;
   };
 
@@ -44,6 +45,7 @@ class CommandReader {
   const bool restarts_;
   const CancelToken stop_;
   Listeners<Listener> listeners_;
+  Nanos blocked_{0};  // of its thread
   std::mutex mutex_;
   std::thread thread_;  // guarded by mutex_
 };

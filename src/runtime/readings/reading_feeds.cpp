@@ -114,13 +114,14 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
     if (!reader_->start()) finish(kNoReadingThread);
   }
 
-  void on_output(std::string_view piece, std::string_view head, bool is_line_start) override {
+  void on_output(std::string_view piece, std::string_view head, bool is_line_start, SteadyTime written) override {
     const series::ReadingArrival arrival = arriving_now({});
-    arrived_ = *arrival.at;
+    if (!blocked_before_) blocked_before_ = *arrival.at - written;
+    // A writer that was blocked has made no gap.
+    written_ = written + *blocked_before_;
     if (!stream_) {
       stream_.emplace("the command's output", format(), [this](const series::Reading& reading) {
-        // A writer that was blocked has made no gap.
-        if (batch_.empty()) batch_.begin_message({.at = arrived_ - blocked_});
+        if (batch_.empty()) batch_.begin_message({.at = written_});
         batch_.add(reading);
         note_columns(reading);
         watch(reading, {});
@@ -136,7 +137,6 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
       piece = is_mid_line_ ? std::string_view() : piece.substr(end + 1);
     }
     if (error_.empty()) check(stream_->add(piece, arrival));
-    blocked_ += std::chrono::steady_clock::now() - arrived_;
   }
 
   void on_end(const std::string& why, bool is_success) override {
@@ -169,8 +169,8 @@ class CommandReadingFeed final : public WatchedFeed, private CommandReader::List
   ReadingBatch batch_;
   bool is_mid_line_ = false;
   std::string error_;
-  SteadyTime arrived_;
-  Nanos blocked_{0};
+  SteadyTime written_;
+  std::optional<Nanos> blocked_before_;  // this feed has joined
 };
 
 // A broker sends an unacknowledged message again under the same id.
