@@ -84,7 +84,9 @@ Millis CutLadder::latency(Millis now, const CutTerms& cut) const {
 
 bool CutLadder::fits(Millis now, const CutTerms& cut, Millis time_left) const {
   const double use_max = rungs_.at(cut.blocks).is_wanted ? kInstalledGatewayUseMax : 1;
-  return is_deeper(cut) && relief_of(cut) >= kReliefMin && latency(now, cut) <= (1 - kServerQueueShare) * time_left &&
+  // The server's queue protects an important task, which must not give its slack away for lesser ones.
+  const Millis margin = is_important_ ? server_.at(now) * cuts_.planned.server_time : Millis(0);
+  return is_deeper(cut) && relief_of(cut) >= kReliefMin && latency(now, cut) + margin <= (1 - kServerQueueShare) * time_left &&
          gateway_.at(now) * cut.gateway_time <= use_max * cuts_.workers * period() &&
          link_.at(now) * cut.link_time <= kLinkUseMax * period();
 }
@@ -215,8 +217,9 @@ bool CutLadder::note_loss(Millis now, const Choice& choice, const Outcome& outco
   const double slowdown = std::max(1.0, 1 + (outcome.took - choice.backlog - cut.latency) / cut.gateway_time);
   if (outcome.was_shed && !has_arrived_in_time) gateway_.add(now, slowdown, kQuickWeight);
   const auto rung = rungs_.find(cut.blocks);
-  // With too little slack for one other run, a cut is shed also by a server that has room.
-  const bool is_tight = latency(now, cut) + 2 * cuts_.planned.server_time > choice.time_left;
+  // With too little slack for one other run, a cut is shed also by a server that has room. On a full one, a caller that
+  // gave its cut up would add to the overload.
+  const bool is_tight = load_ < 1 && latency(now, cut) + 2 * cuts_.planned.server_time > choice.time_left;
   if (rung == rungs_.end() || !is_deeper(cut) || (has_arrived_in_time && !is_tight)) return is_server_busy;
   const int losses = rung->second.losses = std::min(rung->second.losses + 1, kLossesCounted);
   if (has_arrived_in_time || load_ >= 1) {

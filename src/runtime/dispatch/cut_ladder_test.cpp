@@ -236,6 +236,14 @@ TEST_F(SharedServer, AGuaranteedTaskLeavesItsCutOnlyWhileThatWouldBeLate) {
   EXPECT_THAT(settle().by_cut, ElementsAre(testing::Key(0)));
 }
 
+TEST_F(SharedServer, AnImportantTaskKeepsTimeForAnotherRun) {
+  contract_.deadline = kDeadline;
+  contract_.priority = 1;
+  server_factor_ = 3;
+  add_load(0.8);
+  EXPECT_THAT(settle().by_cut, ElementsAre(testing::Key(25)));
+}
+
 TEST_F(SharedServer, ASlowServerGetsNoShallowerCutAsAPrecaution) {
   contract_ = {.guaranteed_hz = 1, .deadline = kDeadline};
   planned_ = 55;

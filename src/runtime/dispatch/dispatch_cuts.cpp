@@ -58,8 +58,8 @@ void DispatchExecutor::install_cut(const CutKey& key, const Route& planned, Inst
   log(LogLevel::kInfo, installed
                            ? fmt::format("{}while {}, requests may take '{}', which sends {} instead of {}", options_.log_prefix,
                                          cause, route->name, format_bytes(terms.bytes), format_bytes(cuts.planned.bytes))
-                           : fmt::format("{}{}, but the cut after {} blocks cannot be installed: {}", options_.log_prefix, cause,
-                                         terms.blocks, installed.error().message));
+                           : fmt::format("{}while {}, requests cannot take the cut after {} blocks: {}", options_.log_prefix,
+                                         cause, terms.blocks, installed.error().message));
 }
 
 void DispatchExecutor::set_cut_ready(const CutKey& key, bool is_ready) {
