@@ -34,7 +34,7 @@ struct LaneReport {
   bool is_probe_overdue = false;
   Shortfall shortfall = Shortfall::kNone;
   bool is_blamed = false;         // The shortfall may be this link's doing.
-  bool runs_late_frames = false;  // A task without a second route is late on this node, whose queue cannot help it.
+  bool runs_late_frames = false;  // A task is late on this node, whose queue cannot help it.
 };
 
 struct SiteReport {

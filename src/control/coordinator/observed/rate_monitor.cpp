@@ -94,9 +94,11 @@ std::string slow_line(const WantedFleet& wanted, const SiteSpeed& speed, const M
   std::set<SiteResource> named;
   for (const TaskRoute& route : task.assigned.plan.routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {
-      // A link carries few results if its nodes compute few.
-      const bool has_slow_end = speed.slow_nodes().is_overloaded(route.server) || speed.slow_nodes().is_overloaded(route.gateway);
-      const bool is_innocent = resource.is_link() && has_slow_end && !task.io.traffic->is_delayed_by(resource).value_or(false);
+      // A link carries few results if its nodes compute few, and a full server of an earlier release leaves its data unread.
+      const SlowNodes& slow = speed.slow_nodes();
+      const bool is_innocent = resource.is_link() &&
+                               (slow.is_overloaded(route.server) ||
+                                (slow.is_overloaded(route.gateway) && !task.io.traffic->is_delayed_by(resource).value_or(false)));
       if (!is_innocent && named.insert(resource).second)
         clauses.push_back(resource_clause(wanted, speed, measured, resource, task.task.deadline));
     }

@@ -218,9 +218,10 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
       LaneReport& lane = report.lanes[resource];
       lane.shortfall = std::max(lane.shortfall, starves && resource.to != route.gateway ? Shortfall::kStarved : shortfall);
       if (!resource.is_link()) {
-        if (resource.to == route.server && !task.has_second_route() && !lane.runs_late_frames)
-          lane.runs_late_frames = health_.runs_late_frames(task.task, route) ||
-                                  is_late_on_idle_gateway(facts(), task, route, slowdown_of(route.gateway));
+        if (resource.to == route.server && !lane.runs_late_frames)
+          lane.runs_late_frames =
+              health_.runs_late_frames(task.task, route) ||
+              (!task.has_second_route() && is_late_on_idle_gateway(facts(), task, route, slowdown_of(route.gateway)));
         continue;
       }
       // A busy server also reads slowly, which a link's echoes cannot tell from a narrow link.

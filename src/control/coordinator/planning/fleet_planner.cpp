@@ -225,8 +225,7 @@ bool FleetPlanner::gains_from(const Outage& proposal) {
   const auto add_change = [&](const ManagedTask& task, double guaranteed) {
     if (!task.assigned.place || (guaranteed <= 0 && task.assigned.is_unreserved)) return;
     // The queue of such a server only grows, so the results since the slowdown began will not last.
-    const bool collapses =
-        task.io.traffic->is_late() && !task.has_second_route() && runs_late_frames(task, task.assigned.plan.routes);
+    const bool collapses = task.io.traffic->is_late() && runs_late_frames(task, task.assigned.plan.routes);
     changes.push_back({task.task.priority, collapses ? 0 : achieved_share(task, now()).value_or(0), guaranteed});
   };
   const PlanningInput input = input_on(proposal, [&](const ManagedTask& task, const Stop&, bool) { add_change(task, 0); });
