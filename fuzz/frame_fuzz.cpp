@@ -68,6 +68,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         *frame);
     check_all<SessionControl, WatchStatus, Reserve>(*frame);
     check_all<OfferPieces, PiecesHeld, FetchModel, FetchProgress>(*frame);
+    if (const auto error = wire::decode<ErrorMessage>(frame->meta, 0); error && to_error(*error).code != error->code)
+      std::abort();
     const auto run = decode<Run>(*frame);
     if (run) {
       std::size_t used = 0;
