@@ -79,7 +79,7 @@ BENCHMARKS = {
     "camera": Benchmark([f"{CAMERA} {DETECTOR}", CAMERA, f"{CAMERA} --node-reads", f"{CAMERA} --size 640x360 --fps 25"],
                         "Medians of up to three alternating rounds of 6 s. YOLOX-nano takes 416 x 416 pixels."),
     "cores": Benchmark([f"{CORES} --rows lone predicted"],
-                       "Medians of 11 turns with their quartiles, and of 11 predictions with their range."),
+                       "Medians of 11 turns with their quartiles, and of five predictions with their range."),
     "cores-camera": Benchmark([f"{CORES} --rows camera"], "One run of 10 s."),
     "cores-load": Benchmark([f"{CORES} --rows rate tail"], "Medians of 32 turns and of three runs, with their quartiles."),
     "hop": Benchmark(['"$BIN/split_bench" hop'],

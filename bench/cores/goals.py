@@ -215,7 +215,7 @@ def parse_options() -> argparse.Namespace:
     for flag, variable, what in (("--previous", "TIDELINE_PREVIOUS", "the previous release's program, optimised"),
                                  ("--yolox", "YOLOX_NANO", "the ONNX file, with its .yaml beside it")):
         add(flag, type=lambda text: Path(text).absolute(), default=os.environ.get(variable), help=f"{what} (default: ${variable})")
-    for flag, default in (("--nodes", 11), ("--lone-turns", 11), ("--requests", 20), ("--rate-turns", 32),
+    for flag, default in (("--nodes", 5), ("--lone-turns", 11), ("--requests", 20), ("--rate-turns", 32),
                           ("--tail-turns", 6), ("--camera-seconds", 10)):
         add(flag, type=positive, default=default, metavar="N", help="for each side and model (default: %(default)s)")
     options = parser.parse_args()

@@ -1,5 +1,6 @@
 // TaskDeployer, TaskUploads and TaskIo.
 #include "control/coordinator/parts_fixture.h"
+#include "core/base/refusals.h"
 
 namespace tideline::fleet {
 namespace {
