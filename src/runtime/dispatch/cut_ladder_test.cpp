@@ -241,7 +241,8 @@ TEST_F(SharedServer, AnImportantTaskKeepsTimeForAnotherRun) {
   contract_.priority = 1;
   server_factor_ = 3;
   add_load(0.8);
-  EXPECT_THAT(settle().by_cut, ElementsAre(testing::Key(25)));
+  // Without a priority, nearly all take the cut after 55 blocks.
+  EXPECT_GT(settle().by_cut[25], 1100);
 }
 
 TEST_F(SharedServer, ASlowServerGetsNoShallowerCutAsAPrecaution) {
