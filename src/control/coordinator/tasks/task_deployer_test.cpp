@@ -1,6 +1,6 @@
 // TaskDeployer, TaskUploads and TaskIo.
 #include "control/coordinator/parts_fixture.h"
-#include "core/base/refusals.h"
+#include "core/base/error_phrases.h"
 
 namespace tideline::fleet {
 namespace {
@@ -83,7 +83,7 @@ TEST_F(DeployerTest, AnUploadIsRetriedAfterAnOutageAndItsTaskRunsLocallyMeanwhil
 
 TEST_F(DeployerTest, OnlyTheRefusedTasksLeaveAServerAndThoseThatNeedItWait) {
   for (const char* name : {"door", "pinned", "urgent"})
-    host(name)->server_refusal = with_node({ErrorCode::kPermissionDenied, "no"}, "cloud");
+    host(name)->server_refusal = received_error(ErrorCode::kPermissionDenied, "node cloud: no");
   start(camera("door", 0.2) + camera("yard", 0.2) +
         "  - {name: pinned, model: net, source: gw1, rate: 0.2/s, deadline: 2s, node: cloud, frames: {camera: p}}\n"
         "  - {name: urgent, model: net, source: gw1, rate: 0.2/s, deadline: 590ms, frames: {camera: u}}\n");
