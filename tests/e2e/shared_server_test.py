@@ -4,13 +4,12 @@ import json
 import re
 import shutil
 import signal
-import time
 import unittest
 import urllib.request
 
 from harness import BINARY, ROOT, Case, free_port, own_loopback_address, wait_for, write_json
 
-WHOLE_MS, GATEWAY_SLOWDOWN = 300, 4
+WHOLE_MS = 300
 ANNOUNCEMENT = "while server is busy, requests may take 'split gateway"
 HAS_CAMERAS = BINARY.with_name("tideline-camera").exists()
 
@@ -26,12 +25,12 @@ class SharedServer(Case):
         blocks = [block | {"time_ms": WHOLE_MS / len(profile["blocks"])} for block in profile["blocks"]]
         write_json(cls.folder / "net.json", profile | {"blocks": blocks, "whole_ms": WHOLE_MS, "whole_wall_ms": WHOLE_MS})
 
-    def setUp(self):
+    def start_site(self, gateway_slowdown, gateway_workers):
         camera = self.new_camera("http", "line.jpg").start()
         write_json(self.folder / "cameras.yaml", {"door": {"address": camera.address + "/mjpeg", "timeout": "1h"}})
         cameras = ["--cameras", "cameras.yaml"] * HAS_CAMERAS
-        slowdowns = {"gateway": GATEWAY_SLOWDOWN, "server": 1.01}
-        workers = {"gateway": 4, "server": 1}
+        slowdowns = {"gateway": gateway_slowdown, "server": 1.01}
+        workers = {"gateway": gateway_workers, "server": 1}
         self.nodes = {name: self.new_node(name, "--workers", workers[name], "--slowdown", slowdown, "--slowdown-profile",
                                           self.folder / "net.json", "--emulation-input", *cameras).start(has_input=True)
                       for name, slowdown in slowdowns.items()}
@@ -41,6 +40,7 @@ class SharedServer(Case):
                        "workers": workers[name]} for name, tier in (("gateway", "edge"), ("server", "cloud"))]})
 
     def test_deeper_cuts_give_the_same_results_and_lose_none_with_their_server(self):
+        self.start_site(gateway_slowdown=4, gateway_workers=4)
         log, events = self.folder / "run.log", self.folder / "events.jsonl"
         run = self.spawn("run net.onnx --cluster site.yaml --profile net.json --verify -o json --adapt --switch-interval 1h "
                          "--input line.jpg -n 1000000 --in-flight 3 --timeout 120s --events events.jsonl --log-level debug",
@@ -64,6 +64,8 @@ class SharedServer(Case):
         self.assertIn(ANNOUNCEMENT, self.nodes["gateway"].output)
 
     def run_fleet_until_it_goes_deeper(self, **keys):
+        # The whole model misses the deadline on this gateway, so its standby cannot take the place of a cut.
+        self.start_site(gateway_slowdown=20, gateway_workers=8)
         write_json(self.folder / "fleet.yaml", {
             "version": 1, "cluster": "site.yaml",
             "models": [{"name": "net", "file": "net.onnx", "input": "line.jpg", "profiles": "net.json"}],
@@ -72,11 +74,9 @@ class SharedServer(Case):
         host = own_loopback_address()
         address = f"{host}:{free_port(host)}"
         fleet = self.new_command(f"fleet up fleet.yaml --dashboard {address}", ready="control at").start()
-        began = time.monotonic()
+        self.nodes["server"].send_line("load 3")
 
         def routes():
-            # At any steady speed, the standby soon keeps all results on time, and no cut is needed.
-            self.nodes["server"].send_line("load 4" if (time.monotonic() - began) % 12 < 7 else "load 1")
             with urllib.request.urlopen(f"http://{address}/metrics") as page:
                 return re.findall(r'route_results_total{task="door",route="split gateway 0-(\d+)', page.read().decode())
 
