@@ -222,7 +222,10 @@ bool CutLadder::note_loss(Millis now, const Choice& choice, const Outcome& outco
   const bool is_tight = load_ < 1 && latency(now, cut) + 2 * cuts_.planned.server_time > choice.time_left;
   if (rung == rungs_.end() || !is_deeper(cut) || (has_arrived_in_time && !is_tight)) return is_server_busy;
   const int losses = rung->second.losses = std::min(rung->second.losses + 1, kLossesCounted);
-  if (has_arrived_in_time || load_ >= 1) {
+  // The reported load lags behind the start of an overload, but the latest wait does not.
+  const bool has_queue =
+      load_ >= 1 || (server_wait_ > cuts_.planned.server_time && latency(now, cut) + server_wait_ > choice.time_left);
+  if (has_arrived_in_time || has_queue) {
     if (losses > 1) gateway_.add(now, kLossSuspicion * gateway_.at(now), 1);
     return true;
   }
@@ -234,12 +237,15 @@ bool CutLadder::note_loss(Millis now, const Choice& choice, const Outcome& outco
 void CutLadder::measure(Millis now, const Choice& choice, const Outcome& outcome) {
   const CutTerms& cut = choice.cut;
   const auto rung = rungs_.find(cut.blocks);
+  const CutTimes& times = *outcome.times;
   if (rung != rungs_.end()) {
+    // What losses have suggested of the gateway ends with a measurement.
+    if (rung->second.losses > 0 && cut.gateway_time > Millis(0))
+      gateway_.add(now, std::min(gateway_.at(now), times.gateway / cut.gateway_time), 1);
     rung->second.losses = rung->second.failures = 0;
     // A first run is somewhat slower.
     if (!std::exchange(rung->second.is_warm, true) && now < choice.overdue_at) return;
   }
-  const CutTimes& times = *outcome.times;
   if (cut.server_time > Millis(0)) server_.add(now, times.server / cut.server_time, kQuickWeight);
   if (is_telling(choice, &CutTerms::gateway_time)) {
     gateway_.add(now, times.gateway / cut.gateway_time, kQuickWeight);
@@ -256,6 +262,7 @@ void CutLadder::steer(Millis now, const Choice& choice, const Outcome& outcome) 
   if (const std::optional<CutTimes>& times = outcome.times) {
     const double waits = times->server_wait / (server_.at(now) * cuts_.planned.server_time + Nanos(1));
     load_ = times->server_load + (times->server_load > kTargetLoad ? kLoadPerWait * waits : 0);
+    server_wait_ = times->server_wait;
     error = load_ - kTargetLoad;
     // A server that copes without a queue is left alone.
     if (depth_ > 0 ? times->server_wait < kNotableWait * times->server : waits < 1) error = std::min(0.0, error);

@@ -111,6 +111,7 @@ class CutLadder {
   std::multiset<Millis> overdue_at_;  // of the requests on deeper cuts
   int planned_losses_ = 0;            // in a row
   double load_ = 0;                   // by the latest result, with its wait; above 1, the server has a queue
+  Millis server_wait_{0};             // of that result
   double depth_ = 0;                  // the share of the server's planned work that the gateway should take over
   double carry_ = 0;                  // Between two cuts, requests alternate.
   Millis steered_at_ = Millis::min();

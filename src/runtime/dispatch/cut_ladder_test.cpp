@@ -1,8 +1,10 @@
 // Goal: callers that know nothing of each other share a server. Method: real dispatchers, with gateways and a server that take
 // their times on a virtual clock.
+#include <array>
 #include <cmath>
 #include <deque>
 #include <random>
+#include <span>
 
 #include <gmock/gmock.h>
 
@@ -264,6 +266,38 @@ TEST_F(SharedServer, ASlowGatewayTakesAShallowerCutAndReturns) {
   EXPECT_GE(run_for(30s).on_time, 26);
   gateway_factor_ = 1;
   EXPECT_THAT(settle().by_cut, ElementsAre(testing::Key(55)));
+}
+
+// One request a second, whose whole model has waited 600 ms on a server that has just become four times slower.
+class FillingServer : public testing::Test {
+ protected:
+  FillingServer() {
+    ladder_.set_terms({.planned = {.latency = 150ms, .server_time = 150ms},
+                       .others = {{.blocks = 4, .latency = 700ms, .gateway_time = 610ms, .server_time = 90ms}},
+                       .installs_ahead = true},
+                      {});
+    for (int i = 0; i < 6; ++i) ladder_.observe(now_, next(), {1200ms, CutTimes{0ms, 0ms, 590ms, 600ms, 0.94}});
+    for (int i = 0; i < 3; ++i) ladder_.observe(now_, next(), {.took = 1500ms, .was_shed = true});
+    ladder_.set_ready(now_, 4, true);
+  }
+  CutLadder::Choice next() { return ladder_.choose(now_ += 1s, 1500ms); }
+
+  CutLadder ladder_;
+  Millis now_{0};
+};
+
+TEST_F(FillingServer, ATimeoutThatItsQueueExplainsIsNotTheGateways) {
+  const CutLadder::Choice deep = next();
+  ASSERT_FALSE(deep.is_planned);
+  ladder_.observe(now_, deep, {.took = 1500ms});
+  EXPECT_FALSE(next().is_planned);
+}
+
+TEST_F(FillingServer, AResultClearsTheGatewayOfEarlierLosses) {
+  const std::array deep{next(), next(), next(), next(), next()};
+  for (const CutLadder::Choice& lost : std::span(deep).first(4)) ladder_.observe(now_, lost, {.took = 1500ms});
+  ladder_.observe(now_, deep.back(), {1200ms, CutTimes{0ms, 610ms, 230ms, 360ms, 1}});
+  EXPECT_FALSE(next().is_planned);
 }
 
 }  // namespace
