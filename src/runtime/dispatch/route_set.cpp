@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "core/base/error_kinds.h"
 #include "core/base/refusals.h"
 
 namespace tideline::dispatch {
@@ -86,6 +87,12 @@ void RouteSet::finish(SessionKey key, const Status& outcome, Millis now) {
   std::vector<Entry>& entries = action.is_of_change && change_ ? change_->entries : present_;
   const auto entry = std::ranges::find(entries, key, &Entry::session);
   if (entry == entries.end() || entry->route.plan != action.plan) return;
+  // A route that becomes a standby because its link is silent must be there when the link returns.
+  if (!outcome && action.keeps_plan && !entry->route.is_planned && is_unreachable(outcome.error())) {
+    session->route = entry->route;
+    actions_.push_back({.kind = RouteAction::Kind::kYield, .session = key});
+    return;
+  }
   entry->error = outcome ? std::nullopt : std::optional(outcome.error());
   if (!outcome) {
     if (!action.is_of_change) note_failure(action.plan, now);

@@ -69,6 +69,15 @@ TEST(RouteSetRules, KeepsSessionsAndChangesOnlyWhatDiffers) {
   EXPECT_EQ(change_to(routes, {planned_on(3, "a")}), "install1 offer");
 }
 
+TEST(RouteSetRules, ARouteBehindASilentLinkStaysAsAStandby) {
+  RouteSet routes;
+  change_to(routes, {planned_on(1, "a"), standby_on(2, "g")});
+  EXPECT_EQ(change_to(routes, {planned_on(2, "g"), standby_on(1, "a")}, {Status(), lost_connection()}),
+            "reserve2 offer reserve1 yield1");
+  EXPECT_EQ(routes.offered().size(), 2U);
+  EXPECT_EQ(change_to(routes, {planned_on(1, "a"), standby_on(2, "g")}), "reserve1 offer reserve2");
+}
+
 TEST(RouteSetRules, YieldsSharesOnceAndKeepsRunning) {
   RouteSet routes(true);
   change_to(routes, {across(planned_on(1, "a"), "g")});
