@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "planning/cluster/routes.h"
+
 namespace tideline::adapt {
 namespace {
 
@@ -520,7 +522,16 @@ ControlState::ControlState(Cluster site, const ControlSettings& chosen)
       estimator(cluster),
       nodes(cluster.nodes.size()),
       links(cluster.links.size()),
-      conditions(estimator.conditions()) {}
+      conditions(estimator.conditions()) {
+  // The links of other gateways carry no plan of this source, and may be metered.
+  const auto reached = routes_of(cluster);
+  const std::vector<NodeId> foreign = reached ? unreached_nodes(cluster, *reached) : std::vector<NodeId>();
+  for (std::size_t i = 0; i < links.size(); ++i) {
+    if (std::ranges::count(foreign, cluster.links[i].from) == 0) continue;
+    links[i].is_probed = true;
+    links[i].probe_at = Millis::max();
+  }
+}
 
 InstallId ControlState::adopt(PlanId plan) {
   routes.want({{.plan = plan}});

@@ -93,6 +93,18 @@ TEST_F(Controller, KeepsAStandbyAndDoesNotProbeABusyLink) {
   EXPECT_TRUE(switches_.empty());
 }
 
+TEST_F(Controller, DoesNotProbeTheLinkOfAnotherGateway) {
+  Cluster site = state_.cluster;
+  site.nodes.push_back({.name = "neighbour"});
+  site.links.push_back({.from = NodeId{2}, .to = NodeId{1}, .bytes_per_s = 1.25e6, .back_bytes_per_s = 1.25e6});
+  state_ = ControlState(site, {});
+  state_.adopt(kRemote);
+  probes_ = 0;
+  run_for(Millis(30'000));
+  EXPECT_EQ(probes_, 1);
+  EXPECT_TRUE(state_.is_settled());
+}
+
 TEST_F(Controller, KeepsItsStandbyWhileThePlannerFindsNothing) {
   planner_.finds_nothing = true;
   bandwidth_ = 0.5;
