@@ -484,7 +484,8 @@ Status CameraStream::try_change(const Begun& next, Start start) {
                               .open = hosted->program.opener(allowed, caller),
                               .takes_frames = hosted == hosted_ && takes_frames_of(request, now_->request),
                               .takes_any = start == Start::kAnyPlan,
-                              .on_vacant = release_plans};
+                              .on_vacant = release_plans,
+                              .has_callers = task.takes_crops()};
   // After the swap it holds the previous plans, whose end must not happen under the lock.
   TIDELINE_TRY(std::shared_ptr<Executor> plans, routes_.follow(allowed, caller, std::move(routes), stop_));
   if (publisher) place_.sinks.expect(*publisher, hosted->windows ? &hosted->windows->feed() : nullptr);

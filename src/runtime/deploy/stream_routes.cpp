@@ -164,8 +164,8 @@ StreamRoutes::StreamRoutes()
 
 // No probes, which would cost every stream further connections to the server: heartbeats end the requests to a frozen node, and
 // installing the plan again finds out that it is back.
-dispatch::DispatchOptions StreamRoutes::dispatch_options(const std::string& log_prefix, bool has_fallback) {
-  if (!has_fallback) return {.retries = false, .log_prefix = log_prefix};
+dispatch::DispatchOptions StreamRoutes::dispatch_options(const std::string& log_prefix, bool has_fallback, bool has_callers) {
+  if (!has_fallback) return {.retries = false, .outlasts_overload = !has_callers, .log_prefix = log_prefix};
   struct Latest {
     std::atomic<dispatch::RouteId> worked = 0, failed = 0;
   };
@@ -176,7 +176,8 @@ dispatch::DispatchOptions StreamRoutes::dispatch_options(const std::string& log_
       log(LogLevel::kWarning, fmt::format("{}'first plan' has failed: {}", log_prefix, error.message));
     fail(route.id, latest->at(route.plan).worked == route.id);
   };
-  return {.warms_standbys = true,
+  return {.outlasts_overload = !has_callers,
+          .warms_standbys = true,
           .log_prefix = log_prefix,
           .on_failure = on_failure,
           .on_result = [latest](const dispatch::Route& route, const auto&...) { latest->at(route.plan).worked = route.id; }};
@@ -206,10 +207,10 @@ Result<std::shared_ptr<Executor>> StreamRoutes::follow(const wire::StartStream& 
     order.routes.front().terms = change.terms->first;
     if (!change.terms->cuts.empty())
       order.routes.front().install_cut = std::bind_front(install_hosted_cut, change.terms->cuts, caller);
-    order.dispatcher = keeps_dispatcher
-                           ? previous
-                           : std::make_shared<dispatch::DispatchExecutor>(caller.transport.shared<dispatch::DispatchHub>(),
-                                                                          dispatch_options(log_prefix, has_fallback));
+    order.dispatcher = keeps_dispatcher ? previous
+                                        : std::make_shared<dispatch::DispatchExecutor>(
+                                              caller.transport.shared<dispatch::DispatchHub>(),
+                                              dispatch_options(log_prefix, has_fallback, change.has_callers));
   }
   const auto dispatcher = order.dispatcher;
   TIDELINE_CHECK_OK(keeper_.apply(std::move(order), cancel));

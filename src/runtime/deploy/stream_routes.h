@@ -37,6 +37,7 @@ class StreamRoutes {
     bool takes_frames = true;                  // Frames that were taken for the present plans can run under the next.
     bool takes_any = false;                    // these two as in RouteOrder
     std::function<void()> on_vacant = {};
+    bool has_callers = false;  // Others bring its frames, and wait for their results.
   };
 
   StreamRoutes();
@@ -52,7 +53,7 @@ class StreamRoutes {
   bool lacks_segment() const;
 
  private:
-  dispatch::DispatchOptions dispatch_options(const std::string& log_prefix, bool has_fallback);
+  dispatch::DispatchOptions dispatch_options(const std::string& log_prefix, bool has_fallback, bool has_callers);
 
   // Of follow():
   std::string first_path_;

@@ -49,7 +49,7 @@ struct DispatchOptions {
   bool retries = true;
   // Each attempt has the request's whole timeout, and so has each wait for a route.
   bool renews_timeout = false;
-  // With `renews_timeout`: nobody waits for a response, so a request that a full engine has shed is retried.
+  // Nobody waits for a response, so a request that a full engine has shed is retried, with its whole timeout.
   bool outlasts_overload = false;
   // The first request that succeeds also runs on the standbys, as spare work, so that their engines are warm when needed.
   bool warms_standbys = false;
@@ -57,7 +57,7 @@ struct DispatchOptions {
   std::function<void(const Route&, const Error&)> on_failure = {};
   // `others`: the most requests that were in flight beside it. Also called for a result that came too late to be used.
   std::function<void(const Route&, const InferRequest&, const InferResponse&, std::uint32_t others)> on_result = {};
-  // A frame within the task's guarantee was dropped.
+  // A frame within the task's guarantee was dropped, or a node has shed a request that queues again.
   std::function<void()> on_shortfall = {};
   // The position of the plan that a request prefers. Must not call this executor.
   std::function<std::size_t(const InferRequest&, std::span<const std::uint32_t> plans)> choose = {};
@@ -182,6 +182,9 @@ class DispatchExecutor final : public Executor {
   std::set<Attempt*> running_;  // also those without a request
   Traffic traffic_;
   std::vector<StageReport> overtaken_;  // for the next result
+  // The open requests that a node has shed, by their numbers. Only the first queues again: later ones would take the task's share
+  // of the full node, although their results must wait for it.
+  std::map<std::uint64_t, Request*> shed_;
   bool has_lowered_quality_ = false;
   std::optional<Millis> standby_since_;
   std::optional<std::string> standby_in_use_;

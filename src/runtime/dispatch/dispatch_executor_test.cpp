@@ -2,6 +2,8 @@
 #include "runtime/dispatch/dispatch_executor.h"
 #include "core/base/error_phrases.h"
 
+#include <array>
+#include <atomic>
 #include <future>
 
 #include <gmock/gmock.h>
@@ -175,15 +177,41 @@ TEST(DispatchExecutor, NodesLearnTheDeadlineAndMayDropOnlyLiveFrames) {
 TEST(DispatchExecutor, ARequestThatAFullEngineShedsQueuesAgainUnlessACallerWaits) {
   for (const bool outlasts : {true, false}) {
     int attempts = 0;
-    const auto sheds_twice = [&](const InferRequest&) -> Result<InferResponse> {
-      if (++attempts > 2) return InferResponse();
+    const auto sheds_often = [&](const InferRequest&) -> Result<InferResponse> {
+      if (++attempts > 20) return InferResponse();
       return Error{ErrorCode::kDeadlineExceeded, "full", ErrorReason::kShed};
     };
-    DispatchExecutor dispatching(hub(), {.renews_timeout = true, .outlasts_overload = outlasts});
-    dispatching.offer({.guaranteed_hz = 1, .deadline = std::chrono::minutes(1)}, {route(1, sheds_twice)});
+    DispatchExecutor dispatching(hub(), {.outlasts_overload = outlasts});
+    dispatching.offer({.guaranteed_hz = 1, .deadline = std::chrono::minutes(1)}, {route(1, sheds_often)});
     EXPECT_EQ(dispatching.run({}).has_value(), outlasts);
-    EXPECT_EQ(attempts, outlasts ? 3 : 1);
+    EXPECT_EQ(attempts, outlasts ? 21 : 1);
   }
+}
+
+TEST(DispatchExecutor, ShedRequestsQueueAgainOneAtATime) {
+  std::array<std::atomic<int>, 2> attempts{};
+  std::promise<void> has_older_queued_again, has_newer_started;
+  const auto sheds_often = [&](const InferRequest& request) -> Result<InferResponse> {
+    const bool is_older = request.frame.number == 0;
+    const int attempt = ++attempts.at(request.frame.number);
+    if (is_older && attempt == 2) {
+      has_older_queued_again.set_value();
+      has_newer_started.get_future().wait();
+    }
+    if (!is_older && attempt == 1) has_newer_started.set_value();
+    if (!is_older && attempt > 1) {
+      EXPECT_EQ(attempts[0], 21);
+    }
+    if (attempt > 20) return InferResponse();
+    return Error{ErrorCode::kDeadlineExceeded, "full", ErrorReason::kShed};
+  };
+  DispatchExecutor dispatching(hub(), {.renews_timeout = true, .outlasts_overload = true});
+  dispatching.offer({.guaranteed_hz = 1000, .deadline = std::chrono::minutes(1)}, {route(1, sheds_often, {.workers = 2})});
+  auto older = std::async(std::launch::async, [&] { return dispatching.run({.frame = {.number = 0}}); });
+  has_older_queued_again.get_future().wait();
+  EXPECT_TRUE(dispatching.run({.frame = {.number = 1}}));
+  EXPECT_TRUE(older.get());
+  EXPECT_EQ(dispatching.traffic().retries, 40U);
 }
 
 TEST(DispatchExecutor, AFrameThatANodeDropsFailsNoRoute) {

@@ -97,7 +97,8 @@ class DispatchHub::Request final : public Executor::Pending {
       lock.lock();
     }
     frame_ = hub_.dispatcher_.submit(began_, owner_.task_, submission());
-    ended_before_ = owner_.traffic_.started++ - owner_.traffic_.in_flight++;
+    number_ = owner_.traffic_.started++;
+    ended_before_ = number_ - owner_.traffic_.in_flight++;
     hub_.requests_[frame_] = this;
     const std::shared_ptr<Attempt> own = hub_.step(this);
     lock.unlock();
@@ -127,6 +128,15 @@ class DispatchHub::Request final : public Executor::Pending {
         const std::shared_ptr<Attempt> own = std::move(inline_);
         const MutexPause pause(hub_.mutex_);
         hub_.complete(*own);
+        continue;
+      }
+      if (std::exchange(is_shortfall_, false) && owner_.options_.on_shortfall) {
+        const MutexPause pause(hub_.mutex_);
+        owner_.options_.on_shortfall();
+        continue;
+      }
+      if (shed_on_) {
+        changed_.wait(lock);
         continue;
       }
       hub_.adopt_unattended();
@@ -166,7 +176,7 @@ class DispatchHub::Request final : public Executor::Pending {
                          .forced_at = began_ + timeout() / 2,
                          .is_ordered = request_.frame.is_video,
                          .is_replaceable = !request_.frame.is_video && request_.frame.sequence == 0,
-                         .timeout_at = owner_.options_.renews_timeout ? Millis::max() : began_ + timeout()};
+                         .timeout_at = owner_.options_.renews_timeout ? Millis::max() : timeout_from_ + timeout()};
     if (!owner_.options_.choose || owner_.usable_.empty()) return submitted;
     std::vector<std::uint32_t> plans;
     for (const auto& route : owner_.usable_) plans.push_back(route->plan);
@@ -216,7 +226,8 @@ class DispatchHub::Request final : public Executor::Pending {
     attempt->request = request_;
     if (action.quantiser != 0)
       attempt->request.quantiser = at_level(request_.quantiser, action.quantiser, request_.congested_quantiser);
-    if (!owner_.options_.renews_timeout) attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - began_);
+    if (!owner_.options_.renews_timeout)
+      attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - timeout_from_);
     const Contract& contract = owner_.contract_;
     // The deadline may have grown since the task's stream began.
     if (owner_.options_.renews_timeout && contract.deadline)
@@ -251,7 +262,7 @@ class DispatchHub::Request final : public Executor::Pending {
     if (const auto other = last_error_->code == ErrorCode::kDeadlineExceeded ? route_around(route.id) : std::nullopt;
         other && !is_route_at_fault && ++failures_ < kAttemptsMax)
       return resubmit(*other);
-    if (may_queue_again() && !is_route_at_fault && ++failures_ < kAttemptsMax) return resubmit(route.id);
+    if (may_queue_again() && !is_route_at_fault) return set_aside(route.id);
     if (!is_route_at_fault || failures_ >= kAttemptsMax || request_.frame.is_video) return fail(*last_error_);
     if (owner_.options_.renews_timeout) timeout_from_ = dispatch_now();
   }
@@ -259,6 +270,23 @@ class DispatchHub::Request final : public Executor::Pending {
   bool may_queue_again() const TIDELINE_REQUIRES(hub_.mutex_) {
     return last_error_->reason == ErrorReason::kShed && owner_.options_.outlasts_overload && !owner_.contract_.may_drop &&
            owner_.contract_.may_duplicate && !request_.frame.is_video;
+  }
+
+  void set_aside(RouteId route) TIDELINE_REQUIRES(hub_.mutex_) {
+    owner_.shed_[number_] = this;
+    shed_on_ = route;
+    is_shortfall_ = true;
+    hub_.dispatcher_.withdraw(owner_.task_, frame_);
+    queue_oldest_shed();
+  }
+
+  void queue_oldest_shed() TIDELINE_REQUIRES(hub_.mutex_) {
+    Request* const oldest = owner_.shed_.empty() ? nullptr : owner_.shed_.begin()->second;
+    if (oldest == nullptr || !oldest->shed_on_) return;
+    assert_held(oldest->hub_.mutex_);
+    oldest->changed_.notify_all();
+    oldest->resubmit(*std::exchange(oldest->shed_on_, std::nullopt));
+    ++owner_.traffic_.retries;
   }
 
   // A server that has the plan may still refuse a request or fail on it. The frame then waits for the route without a link.
@@ -287,9 +315,10 @@ class DispatchHub::Request final : public Executor::Pending {
 
   // It has waited for a whole timeout, so it does not wait for room there.
   void resubmit(RouteId route) TIDELINE_REQUIRES(hub_.mutex_) {
+    timeout_from_ = dispatch_now();
     Submission again = submission();
     again.preferred = route;
-    again.forced_at = timeout_from_ = dispatch_now();
+    again.forced_at = timeout_from_;
     hub_.dispatcher_.withdraw(owner_.task_, frame_);
     auto entry = hub_.requests_.extract(frame_);
     entry.key() = frame_ = hub_.dispatcher_.submit(timeout_from_, owner_.task_, again);
@@ -301,6 +330,7 @@ class DispatchHub::Request final : public Executor::Pending {
     response.latency += lost;
     if (!owner_.overtaken_.empty()) response.overtaken = std::exchange(owner_.overtaken_, {});
     outcome_ = std::move(response);
+    if (owner_.shed_.erase(number_) > 0) queue_oldest_shed();
     if (first_route_ != route.id) {
       Millis& downtime = owner_.downtimes_[*first_route_];
       downtime = std::max(downtime, lost);
@@ -336,6 +366,7 @@ class DispatchHub::Request final : public Executor::Pending {
 
   void withdraw() TIDELINE_REQUIRES(hub_.mutex_) {
     if (running_ == 0 && outcome_ && *outcome_) return;
+    if (owner_.shed_.erase(number_) > 0) queue_oldest_shed();
     hub_.dispatcher_.withdraw(owner_.task_, frame_);
     if (inline_ && hub_.unattended_.contains(inline_->id)) hub_.adopt_unattended();
     cancel_dependents();
@@ -358,12 +389,14 @@ class DispatchHub::Request final : public Executor::Pending {
   // Guarded by the hub's mutex:
   Condition changed_;
   FrameId frame_ = 0;
+  std::uint64_t number_ = 0;  // among the owner's requests
   std::uint64_t ended_before_ = 0;
   Millis timeout_from_ = began_;
   std::shared_ptr<Attempt> inline_;
   std::uint32_t running_ = 0;
   std::uint32_t failures_ = 0;
   std::optional<RouteId> first_route_;
+  std::optional<RouteId> shed_on_;  // It has no frame in the dispatcher until it queues there again.
   std::optional<Error> last_error_;
   std::optional<Result<InferResponse>> outcome_;
   std::string news_;
