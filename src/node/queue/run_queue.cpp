@@ -20,6 +20,9 @@ constexpr std::uint64_t kStarvedMisses = 4;
 // Such a task gets one run whatever the estimates say, within this part of its share and these times.
 constexpr double kProbeShare = 0.1;
 constexpr Millis kProbeRestMin = 10s, kProbeRestMax = 60s;
+// A run below this part of its estimate shows that a slowdown has ended, unless it is so brief that noise explains it.
+constexpr double kRecoveredRatio = 0.6;
+constexpr auto kTellingRunMin = 5ms;
 
 }  // namespace
 
@@ -77,6 +80,12 @@ RunQueue::Ticket RunQueue::add(SteadyTime now, Demand demand, Waiter& waiter) {
   Job& job = demand.job;
   job.arrived = now;
   if (demand.times != nullptr) job.run = demand.times->estimate();
+  const Nanos estimate = job.run.typical;
+  // The runs of others have shown that its estimate is outdated.
+  if (task.ran_at <= recovered_at_ && recovery_ratio_ < 1 && job.is_hopeless(now)) {
+    job.run = {.typical = std::chrono::duration_cast<Nanos>(recovery_ratio_ * estimate)};
+    demand.times = nullptr;
+  }
   // Estimates from a stall would otherwise keep the task off a busy node for good.
   if (task.misses >= kStarvedMisses && job.is_hopeless(now) &&
       now - task.completed_at >
@@ -86,7 +95,7 @@ RunQueue::Ticket RunQueue::add(SteadyTime now, Demand demand, Waiter& waiter) {
     job.deadline = std::max(job.deadline, now + (job.timeout - now) / 2);
   }
   const Ticket ticket{tier_of(job.standing), demand.order, ++last_number_};
-  waiting_.emplace(ticket, Entry{.demand = std::move(demand), .task = &task, .waiter = &waiter});
+  waiting_.emplace(ticket, Entry{.demand = std::move(demand), .task = &task, .waiter = &waiter, .estimate = estimate});
   ++task.requests;
   return ticket;
 }
@@ -115,6 +124,14 @@ void RunQueue::count_miss(SteadyTime now, const Entry& entry) {
     lost_[tier_of(job.standing)].add(now, job.run.typical);
 }
 
+void RunQueue::note_speed(SteadyTime now, const Entry& completed) {
+  if (completed.estimate < kTellingRunMin) return;
+  const double ratio = Millis(now - completed.started) / completed.estimate;
+  if (ratio >= kRecoveredRatio) return;
+  recovery_ratio_ = now - recovered_at_ > kProbeRestMin ? ratio : std::min(recovery_ratio_, ratio);
+  recovered_at_ = now;
+}
+
 void RunQueue::remove(SteadyTime now, const Ticket& ticket, bool is_complete) {
   auto removed = preempted_.extract(ticket);
   if (removed)
@@ -133,7 +150,11 @@ void RunQueue::remove(SteadyTime now, const Ticket& ticket, bool is_complete) {
     task.misses = 0;
   if (!has_run) return;
   free_ += entry.demand.workers;
-  if (is_complete) task.completed_at = now;
+  task.ran_at = now;
+  if (is_complete) {
+    task.completed_at = now;
+    note_speed(now, entry);
+  }
   // A hopeless run has used only idle time.
   if (!is_complete && entry.demand.job.is_hopeless(entry.started)) return;
   const Nanos used = entry.demand.workers * (now - entry.started);
@@ -165,6 +186,7 @@ void RunQueue::start(SteadyTime now, Entries::iterator waiting) {
   // Brief requests of other tasks would preempt every run of a starved one.
   job.is_starved = entry.task->misses >= kStarvedMisses;
   entry.demand.connection_requests = nullptr;
+  if (entry.demand.times != nullptr) entry.estimate = job.run.typical;
   entry.started = now;
   entry.is_preemptible = job.standing != Standing::kReserved || job.may_drop || job.is_hopeless(now);
   free_ -= entry.demand.workers;

@@ -94,6 +94,7 @@ class RunQueue {
   struct Task {
     Meter used;
     SteadyTime completed_at;
+    SteadyTime ran_at = {};  // when its last run ended, with or without a result
     SteadyTime seen_at = {};
     std::uint64_t fleet = 0;
     std::optional<std::uint64_t> tenant = {};
@@ -110,6 +111,7 @@ class RunQueue {
     Demand demand;
     Task* task = nullptr;
     Waiter* waiter = nullptr;
+    Nanos estimate{0};  // by its segment's own runs
     SteadyTime started = {};
     bool is_preemptible = false;
   };
@@ -120,6 +122,7 @@ class RunQueue {
   void forget_idle_accounts(SteadyTime now);
   Job job_of(SteadyTime now, const Entry& entry) const;
   void start(SteadyTime now, Entries::iterator waiting);
+  void note_speed(SteadyTime now, const Entry& completed);
   void count_miss(SteadyTime now, const Entry& entry);
   bool is_awaited(SteadyTime now, const Entry& run) const;
 
@@ -134,6 +137,9 @@ class RunQueue {
   std::array<Meter, kTiers> lost_;
   SteadyTime drained_at_;  // No request of the first tier was waiting then.
   SteadyTime swept_at_;
+  // The latest run that took far less than its estimate, and the least such ratio of the same recovery.
+  SteadyTime recovered_at_;
+  double recovery_ratio_ = 1;
   std::vector<Job> jobs_;  // of the present decision
 };
 

@@ -60,6 +60,13 @@ TEST_F(CameraBesideSensor, RunTimesFromAStallDoNotKeepItOffABusyNode) {
   EXPECT_GE(run_for(10s, 10ms, 100ms), 9);
 }
 
+TEST_F(CameraBesideSensor, ItReturnsAsSoonAsTheSensorsRunsShowThatAStallHasEnded) {
+  run_for(5s, 900ms, 0ms);
+  run_for(2s, 900ms, 900ms);
+  // The sensor's backlog has its slow runs for five more seconds. The next probe would come after ten.
+  EXPECT_GE(run_for(7s, 10ms, 100ms), 2);
+}
+
 // A connection hands over its next request only when the previous one has ended.
 TEST(RunQueue, ASingleCallerJustAboveTheCapacityKeepsMostResults) {
   struct Outcome final : Waiter {
