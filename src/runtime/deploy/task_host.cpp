@@ -156,7 +156,9 @@ Status TaskHost::warm_up(ModelExecutor& model, std::optional<Millis> timeout_max
   for (int n = 0; n < (has_run_ ? 1 : kWarmUps); ++n) {
     const auto response = model.warm_up(request);
     // The dispatcher gives a slow route only what it can carry, and the others the rest.
-    if (!response) return timeout_max && response.error().code == ErrorCode::kDeadlineExceeded ? Status() : response.error();
+    if (response) continue;
+    const Error& error = response.error();
+    return error.reason == ErrorReason::kShed || (timeout_max && error.code == ErrorCode::kDeadlineExceeded) ? Status() : error;
   }
   return {};
 }

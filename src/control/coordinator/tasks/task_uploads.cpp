@@ -46,7 +46,11 @@ Status push_segments(const FleetTask& task, const LoadedModel& loaded, const Fit
     } else {
       TIDELINE_CHECK_OK(client.deploy(runs->model, runs->chain, way.plan, cancel, {}, way.shares, gates.exits, gates.caches));
       const Nanos timeout = std::chrono::duration_cast<Nanos>(task.deadline) + kRehearsalGrace;
-      TIDELINE_CHECK_OK(client.run(views_of(runs->sample), {.timeout = timeout, .cancel = cancel}));
+      const auto ran = client.run(views_of(runs->sample), {.timeout = timeout, .cancel = cancel});
+      if (ran) continue;
+      // A server that is only full has taken the plan, and its queue decides what the task gets.
+      const Error& error = ran.error();
+      if (error.reason != ErrorReason::kShed || error.node != cluster.nodes[way.path.server].name) return error;
     }
   }
   return {};
