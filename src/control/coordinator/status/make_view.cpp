@@ -172,6 +172,18 @@ void show_deployed_routes(const FleetParts& parts, const ManagedTask& task, Task
   }
 }
 
+// A task that may drop nothing keeps its rate on its gateways, however little of it they can do.
+void limit_to_gateways(const ManagedTask& task, TaskView& view) {
+  double share = view.rate_share;
+  for (const TaskRunner::SourcePlan& way : task.run.deployed.ways) {
+    const double cores = task.task.rate_hz * task.task.sources[way.source].share * way.terms.engine_time.count() / 1e3;
+    if (cores > 0) share = std::min(share, way.terms.workers / cores);
+  }
+  if (share >= view.rate_share) return;
+  for (RouteView& route : view.routes) route.rate_hz *= share / view.rate_share;
+  view.rate_share = share;
+}
+
 // A task that does not run its plan yet shows where it does run. If that may last, it has no latency bound.
 void add_transition(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
   const TaskRun& run = task.run;
@@ -188,6 +200,7 @@ void add_transition(const FleetParts& parts, const ManagedTask& task, TaskView& 
   for (const std::size_t node : run.computing_nodes) view.nodes.push_back(parts.wanted.node_name(node));
   if (run.runs_locally()) view.nodes = view.gateways;
   show_deployed_routes(parts, task, view);
+  if (run.runs_locally()) limit_to_gateways(task, view);
   if (!view.routes.empty() && !view.routes.front().cut.empty()) view.cut = view.routes.front().cut;
 }
 
