@@ -93,6 +93,13 @@ Status TaskRunner::start(SteadyTime at, const SourceTiming& timing) {
   return {};
 }
 
+bool TaskRunner::has_accounts_of(const FleetTask& edited, const LoadedModel& model) const {
+  if (edited.frames.is_on_node() && &model != &setup_.loaded) return false;
+  const auto node = &FleetSource::node;
+  return setup_.task.frames.is_on_node() == edited.frames.is_on_node() &&
+         std::ranges::equal(setup_.task.sources, edited.sources, {}, node, node);
+}
+
 bool TaskRunner::is_sending() const {
   return std::any_of(streams_.begin(), streams_.end(), [](const auto& stream) { return !stream->wait_for(Nanos(0)); });
 }

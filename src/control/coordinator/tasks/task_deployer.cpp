@@ -61,6 +61,7 @@ struct DeployJob {
   std::optional<SourceTiming> timing;  // If it is empty, the runner is not started.
   std::shared_ptr<TaskTally> tally;
   std::vector<std::size_t> previous_nodes;
+  std::vector<std::size_t> booking_twice;  // those of them where the predecessor's share is in another account
 
   // Returns whether there was a predecessor.
   bool drain_predecessor() const {
@@ -72,7 +73,7 @@ struct DeployJob {
   bool is_predecessor_in_the_way(const Error& error) const {
     if (!attempt->predecessor || !lacks_capacity(error)) return false;
     const std::optional<std::size_t> node = failed_node(error, *change.cluster);
-    return !node || std::ranges::count(previous_nodes, *node) > 0;
+    return !node || std::ranges::count(is_share_refused(error) ? booking_twice : previous_nodes, *node) > 0;
   }
 
   Status install() const {
@@ -232,6 +233,9 @@ void TaskDeployer::deploy(ManagedTask& task, const lifecycle::State& before) {
   const bool uploads_slowly = !attempt->place.is_local && uploads_.is_slow(task);
   const SourceTiming timing{
       .number = task.number, .periodic = facts.site.periodic, .in_flight_max = in_flight_max_of(facts.site, facts.profiles)};
+  std::vector<std::size_t> booking_twice = run.deployed.nodes;
+  if (attempt->predecessor && attempt->predecessor->has_accounts_of(task.task, *inputs.loaded))
+    std::erase_if(booking_twice, [&](std::size_t node) { return health_.probes().knows(node, wire::kCapAccounts); });
   // Requests finish sooner on the new nodes than behind the queue of a slow one, unless the model must cross a narrow link first.
   const DeployJob job{.attempt = attempt,
                       .setup = {.task = task.task,
@@ -256,7 +260,8 @@ void TaskDeployer::deploy(ManagedTask& task, const lifecycle::State& before) {
                                  .working = working_plans(facts, task, attempt->place, !uploads_slowly)},
                       .timing = options.starts_sources ? std::optional(timing) : std::nullopt,
                       .tally = task.io.tally,
-                      .previous_nodes = run.deployed.nodes};
+                      .previous_nodes = run.deployed.nodes,
+                      .booking_twice = std::move(booking_twice)};
   const auto outcome = std::make_shared<std::promise<Status>>();
   attempt->result = outcome->get_future();
   // A deployment that uploads slowly must not delay the start or the fail-over of other tasks.
@@ -369,6 +374,8 @@ std::optional<TaskDeployer::Failure> TaskDeployer::take_failure(ManagedTask& tas
   std::vector<std::size_t> suspects = refusals_.suspects(task, attempt.place, error);
   // A plan without the node would end the only route that works.
   if (has_results && !has_local_routes) std::erase_if(suspects, [&](std::size_t node) { return may_hold(run, node); });
+  // A predecessor that has not had to give way still runs on its reservation.
+  const bool is_served = run.runs_locally() || (run.predecessor && is_share_refused(error));
   const lifecycle::Action action =
       handle(task, lifecycle::DeployFailed{.error = error,
                                            .is_local = attempt.place.is_local,
@@ -376,7 +383,7 @@ std::optional<TaskDeployer::Failure> TaskDeployer::take_failure(ManagedTask& tas
                                            .has_results = has_results,
                                            .others_may_release = std::ranges::any_of(wanted_.tasks(), may_release),
                                            .can_avoid = !suspects.empty(),
-                                           .can_fall_back = has_local_routes && !suspects.empty() && !run.runs_locally(),
+                                           .can_fall_back = has_local_routes && !suspects.empty() && !is_served,
                                            .blocks_others = before.has_failed_for(lifecycle::kRetryTime, now()) &&
                                                             std::ranges::any_of(wanted_.tasks(), is_blocked)});
   log_failure(task, before, error, attempt.place.is_local);

@@ -109,6 +109,21 @@ TEST_F(DeployerTest, AStricterPrivacySettingEndsARouteBeforeItsSuccessorWorks) {
   EXPECT_TRUE(host("door")->route.empty());
 }
 
+TEST_F(DeployerTest, AnEditWhoseShareIsRefusedKeepsTheWorkingRouteMeanwhile) {
+  start(camera("door"));
+  ManagedTask& door = task("door");
+  door.run.predecessor = std::move(door.run.runner);
+  door.run.life = {};
+  host("door")->server_refusal = received_error(ErrorCode::kOverloaded, "node cloud: [node] cannot reserve 88 % of the engine");
+  parts_->deployer.assign(door, false);
+  run(lifecycle::kRetryTime - 1s);
+  EXPECT_TRUE(door.run.predecessor);
+  EXPECT_THAT(host("door")->route, testing::Contains("cloud"));
+  run(5s);
+  EXPECT_FALSE(door.run.predecessor);
+  EXPECT_EQ(door.state(), TaskState::kRunning);
+}
+
 TEST_F(DeployerTest, ASinkCountsEachOutcomeOfARequest) {
   start(camera("door"));
   const RequestSink sink = parts_->io.sink_of(task("door"));
