@@ -124,6 +124,15 @@ class OnANode(SiteTest):
 class OnTheCoordinator(OnANode):
     is_on_node = False
 
+    def test_a_restart_during_an_outage_queues_readings_at_once(self):
+        site = self.site
+        self.start_sensor()
+        site.server.stop(signal.SIGKILL)
+        site.coordinator.stop()
+        site.coordinator.start()
+        self.send_readings()
+        site.wait_for_task("task", lambda task: task["state"] == "down" and task["account"]["queued"] > 0)
+
     def test_an_edit_refuses_no_posted_frame(self):
         site, is_edited = self.site, threading.Event()
         address = f"{site.host}:{free_port(site.host)}"

@@ -298,9 +298,13 @@ std::shared_ptr<RecurrentStates> StoredFeed::states_for(const std::string& model
   return states_;
 }
 
-std::optional<FedFrame> StoredFeed::wait(SteadyTime deadline, const CancelToken& cancel) {
+void StoredFeed::start_reading() {
   if (!is_open_) open_plain();
   if (is_open_) std::call_once(started_, [this] { start(); });
+}
+
+std::optional<FedFrame> StoredFeed::wait(SteadyTime deadline, const CancelToken& cancel) {
+  start_reading();
   return QueueFeed::wait(deadline, cancel);
 }
 

@@ -66,6 +66,8 @@ class StoredFeed : public QueueFeed {
   // has one frame in flight at most, so that a retry finds the state unchanged.
   std::shared_ptr<RecurrentStates> states_for(const std::string& model);
 
+  // Otherwise the first wait() does.
+  void start_reading();
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   FrameCounts counts() const override;
 

@@ -287,6 +287,7 @@ void TaskDeployer::release_task(ManagedTask& task) {
   uploads_.drop(task);
   release(std::move(run.runner), Requests::kAbandon);
   release(std::move(run.predecessor), Requests::kDrain);
+  if (task.state() == TaskState::kDown && run.life.cause.code != ErrorCode::kCancelled) TaskIo::queue_readings(task);
   io_.pause_input(task);
 }
 

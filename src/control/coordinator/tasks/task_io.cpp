@@ -147,6 +147,12 @@ Status TaskIo::open_input(ManagedTask& task) {
   return {};
 }
 
+void TaskIo::queue_readings(const ManagedTask& task) {
+  if (task.task.frames.kind != FrameOrigin::Kind::kReadings) return;
+  if (auto* const feed = dynamic_cast<StoredFeed*>(task.io.feed.get()); feed != nullptr && !feed->is_paced())
+    feed->start_reading();
+}
+
 Result<std::shared_ptr<TaskCameras>> TaskIo::open_cameras(const ManagedTask& managed) {
   const FleetTask& task = managed.task;
   const HeldModel& model = *wanted_.model_of(task);

@@ -35,6 +35,8 @@ class TaskIo {
   void expect_posts(const std::vector<ListedTask>& coming, const HeldModels& models);
   // Gives the task its feed or its cameras.
   Status open_input(ManagedTask& task);
+  // Starts the command of a sensor whose task is down, and may never have run.
+  static void queue_readings(const ManagedTask& task);
   // Opens the feed that a task of an edited fleet would have, or returns null if it needs none in this process.
   Result<std::shared_ptr<FrameFeed>> prepare_input(const Fleet& fleet, const FleetTask& task, const HeldModel& model);
   // Stops reading for a task that has no place. Input that would otherwise be lost stays open.
