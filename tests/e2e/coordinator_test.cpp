@@ -311,11 +311,13 @@ TEST_F(CoordinatorTest, TheTasksOfADeadCloudRunOnTheirGatewaysAtTheRateThatFits)
   EXPECT_TRUE(grows("hall"));
   EXPECT_TRUE(grows("door"));
   // Together they would need 2.6 gateways.
-  const json tasks = status()["tasks"];
-  const auto lowered =
-      std::find_if(tasks.begin(), tasks.end(), [](const json& each) { return !each["lowered_rate_hz"].is_null(); });
-  ASSERT_NE(lowered, tasks.end()) << tasks.dump(1);
-  EXPECT_THAT((*lowered)["notes"].dump(), HasSubstr("'cloud' cannot be reached"));
+  const auto is_lowered_for_the_cloud = [](const json& each) {
+    return !each["lowered_rate_hz"].is_null() && each["notes"].dump().find("'cloud' cannot be reached") != std::string::npos;
+  };
+  EXPECT_TRUE(eventually([&] {
+    const json tasks = status()["tasks"];
+    return std::any_of(tasks.begin(), tasks.end(), is_lowered_for_the_cloud);
+  })) << status().dump(1);
   EXPECT_THAT(run("fleet status " + file_).out, HasSubstr("unreachable cloud (silent for "));
   EXPECT_THAT(slurp(path("up.err")), HasSubstr("node cloud cannot be reached"));
   start_node("cloud", 0);

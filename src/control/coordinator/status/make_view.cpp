@@ -110,9 +110,9 @@ void add_routes(const FleetParts& parts, const ManagedTask& managed, TaskView& v
 void add_plan(const FleetParts& parts, const ManagedTask& task, TaskView& view) {
   const TaskAssignment& assigned = task.assigned;
   view.rate_share = task.present_rate_share();
-  if (task.run.awaits_upload() && view.rate_share < assigned.rate_share - 1e-9)
-    view.notes.push_back(
-        fmt::format("its guaranteed rate is {:.3g}/s until the uploads have ended", view.rate_share * task.task.rate_hz));
+  if (view.rate_share < assigned.rate_share - 1e-9)
+    view.notes.push_back(fmt::format("its guaranteed rate is {:.3g}/s until {}", view.rate_share * task.task.rate_hz,
+                                     task.run.awaits_upload() ? "the uploads have ended" : "its new plan is installed"));
   if (!assigned.rate_note.empty()) view.notes.push_back(assigned.rate_note);
   if (!assigned.variant_note.empty()) view.notes.push_back(assigned.variant_note);
   view.cut = assigned.plan.cut;
