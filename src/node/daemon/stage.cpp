@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/text.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/gates.h"

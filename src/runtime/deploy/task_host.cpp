@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/log.h"
 #include "planning/choose/other_cuts.h"
 #include "planning/choose/placement_text.h"
