@@ -156,8 +156,8 @@ Status TaskHost::warm_up(ModelExecutor& model, std::optional<Millis> timeout_max
   if (timeout_max) request.timeout = std::min<Nanos>(request.timeout, std::chrono::ceil<Nanos>(*timeout_max));
   for (int n = 0; n < (has_run_ ? 1 : kWarmUps); ++n) {
     const auto response = model.warm_up(request);
-    // The dispatcher gives a slow route only what it can carry, and the others the rest.
     if (response) continue;
+    // The dispatcher gives a slow route only what it can carry, and the others the rest.
     const Error& error = response.error();
     return error.reason == ErrorReason::kShed || (timeout_max && error.code == ErrorCode::kDeadlineExceeded) ? Status() : error;
   }

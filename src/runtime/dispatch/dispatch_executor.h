@@ -49,7 +49,7 @@ struct DispatchOptions {
   bool retries = true;
   // Each attempt has the request's whole timeout, and so has each wait for a route.
   bool renews_timeout = false;
-  // Nobody waits for a response, so a request that a full engine has shed is retried, with its whole timeout.
+  // Retries shed requests without limit, each time with a new timeout. For tasks without a waiting caller.
   bool outlasts_overload = false;
   // The first request that succeeds also runs on the standbys, as spare work, so that their engines are warm when needed.
   bool warms_standbys = false;

@@ -283,7 +283,7 @@ void SiteSpeed::add_stuck_nodes(const std::vector<const ManagedTask*>& stalled, 
         if (node != route.server &&
             (traffic.silence() < task->task.deadline + kLinkVerdictTime || has_standby_results(node, silence / 2)))
           continue;
-        // It is as busy with a standby that is too slow for any result, to which a full server has driven the task.
+        // Behind an overloaded server, the standby also loads the gateway if its runs all time out.
         if (node != route.server && task->has_second_route() && slow_nodes_.is_overloaded(route.server)) continue;
         const double busy_cores = 1e-6 * status->load_ppm * status->workers;
         const double slowdown = std::max(1.0, lane->second.slowdown);

@@ -172,7 +172,7 @@ void show_deployed_routes(const FleetParts& parts, const ManagedTask& task, Task
   }
 }
 
-// A task that may drop nothing keeps its rate on its gateways, however little of it they can do.
+// Caps the guarantee at the gateways' capacity. The local routes of a task that drops nothing state its full rate.
 void limit_to_gateways(const ManagedTask& task, TaskView& view) {
   double share = view.rate_share;
   for (const TaskRunner::SourcePlan& way : task.run.deployed.ways) {
