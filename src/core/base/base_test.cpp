@@ -288,6 +288,8 @@ TEST(Yaml, ASlipOfTheHandIsNamed) {
            {"```yaml\na: 1\n```\n", "c.yaml:1:1: ", "found a Markdown code fence"},
            {"a: {b: 1, c: 2\n", "c.yaml:", "the closing '}' is missing"},
            {"a: [1, 2\n", "c.yaml:", "the closing ']' is missing"},
+           {"a: {post: http://host/door?title=Visitor, b: 1}\n", "c.yaml:1:", "an address with '?' needs quotes"},
+           {"a: {post: http://host/${TOPIC}, b: 1}\n", "c.yaml:1:", "an address with ${NAME} needs quotes"},
            // Many configurations are JSON, which is YAML.
            {"// mine\n{\n \"a\": 1}\n", "c.yaml:1:", "JSON has no comments"},
        }) {

@@ -55,6 +55,8 @@ std::string syntax_error(std::string_view text, int number, const std::string& m
   if (std::string odd = odd_typing(line); !odd.empty()) return message + odd;
   if (message.ends_with("flow not found") && line.find("${") != std::string_view::npos)
     return message + "; inside of { } and [ ], an address with ${NAME} needs quotes";
+  if ((message.ends_with("flow not found") || message == "unknown token") && line.find('?') != std::string_view::npos)
+    return message + "; inside of { } and [ ], an address with '?' needs quotes";
   for (int above = number - 1; above > 0 && above > number - 10; --above) {
     const std::string_view before = line_of(text, above);
     const std::size_t start = before.find_first_not_of(' ');
