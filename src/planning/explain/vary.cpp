@@ -220,12 +220,13 @@ report::Table variation_table(const Variation& variation) {
   const bool is_sweep = variation.is_sweep;
   const std::string key(key_of(variation.objective));
   const std::string unit = is_sweep ? "_bit_s" : " " + std::string(unit_of(variation.parameter));
-  report::Table table({{"from", "from" + unit},
-                       {"to", "to" + unit},
-                       {std::string(to_string(variation.objective)), key + "_from"},
-                       {"", key + "_to"},
-                       {is_sweep ? "best single" : "current plan", is_sweep ? "best_single_ms" : "nominal_" + key + "_to"},
-                       {is_sweep ? "placement" : "plan", is_sweep ? "placement" : "plan", report::Table::kLeft}});
+  report::Table table(
+      {{"from", "from" + unit},
+       {"to", "to" + unit},
+       {fmt::format("{} at start", to_string(variation.objective)), key + "_from"},
+       {"at end", key + "_to"},
+       {is_sweep ? "best single at end" : "current plan at end", is_sweep ? "best_single_ms" : "nominal_" + key + "_to"},
+       {is_sweep ? "placement" : "plan", is_sweep ? "placement" : "plan", report::Table::kLeft}});
   const auto at = [&](double value) {
     return report::Table::Cell(format_value(variation.parameter, value), unit_factor(variation.parameter) * value);
   };
