@@ -83,6 +83,13 @@ class Help(Case):
                     self.assertEqual(brief.count("(required)"), full.count("(required)"))
                     self.assertEqual(*(re.findall(r"^  tideline (?:.*\\\n)*.*", text, re.M) for text in (brief, full)))
 
+    def test_examples_can_be_pasted_into_a_shell(self):
+        examples = re.findall(r"^  tideline (?:.*\\\n)*.*", self.tideline("manual --markdown").stdout, re.M)
+        self.assertGreater(len(examples), 100)
+        checked = subprocess.run(["bash", "-n"], input="\n".join(examples), text=True, capture_output=True, check=False)
+        self.assertEqual(checked.stderr, "")
+        self.assertEqual([line for line in examples if re.search(r"\S  +[^ #]", line)], [], "a remark needs '#'")
+
     def test_only_help_all_has_details(self):
         for command, detail in (("compress", "    bias-correction: "), ("serve", "(not with ")):
             self.assertNotIn(detail, self.tideline(f"{command} --help").stdout)

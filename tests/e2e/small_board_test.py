@@ -42,7 +42,7 @@ class DetectorSize(Commands):
         self.assertEqual(self.size(), [640, 384])
         self.assertEqual(len(list(self.folder.glob("home/models/*.onnx.origin"))), 1)
         requests = len(self.hub.api.requests)
-        self.assertIn("50 % of the distance", self.tideline("watch --site home --detector-size 320", *QUICK).stderr)
+        self.assertIn("For distant objects", self.tideline("watch --site home --detector-size 320", *QUICK).stderr)
         self.wait_for_box(64)
         self.assertEqual((self.size(), len(self.hub.api.requests)), ([320, 192], requests))
         self.tideline("watch --site home --detector-size 320x192", exit_code=7)

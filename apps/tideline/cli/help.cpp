@@ -31,7 +31,7 @@ constexpr auto kCommonOptions = std::to_array<CommonOptions>({
     {"fleet up", "--dashboard --dashboard-edit --login-file --trust"},
     {"fleet submit", "--model --source --frames --rate --deadline"},
     {"operator", "--namespace --kubeconfig --cache"},
-    {"serve", "--models --listen --cluster --input --cuts --workers --timeout --api-key-file"},
+    {"serve", "--models --listen --cluster --source --input --cuts --deadline --workers --timeout --api-key-file"},
     {"detector", "--listen --models --cluster --config"},
     {"profile", "--out --input --config --time --threads"},
     {"evaluate", "--data --config --label --target --anomaly --report"},

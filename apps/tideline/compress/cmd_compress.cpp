@@ -95,9 +95,10 @@ std::string compress_footer() {
   return text +
          "Without labels, accuracy is agreement with the original on held-out inputs. If no setting holds --max-loss, the best\n"
          "result is written and the exit code is 4.\n"
-         "JSON: ok, usable, out, measure, before and after {file_bytes, flops, time_ms, accuracy}, loss, loss_interval, "
+         "JSON output: docs/reference/compress.md\n"
+         "    ok, usable, out, measure, before and after {file_bytes, flops, time_ms, accuracy}, loss, loss_interval, "
          "outputs,\n"
-         "cut, methods, trials, notes (docs/reference/compress.md).\n"
+         "    cut, methods, trials, notes.\n"
          "Examples:\n"
          "  tideline compress model.onnx --method int8 --input driveway.mp4 --max-loss 1% --out small.onnx\n"
          "  tideline compress model.onnx --method prune,int8 --data images:photos --report small.html --out small.onnx";

@@ -325,13 +325,14 @@ void add_evaluate_command(CLI::App& app, Context& context) {
   add_report_option(command, arguments->report, "accuracy by class and confusion matrix");
   add_output_option(command, context, true);
   command.footer(
-      "Data formats: docs/formats/data.md. JSON: accuracy (0 to 1), loss (mean cross-entropy; null without scores),\n"
-      "samples, confusion [label][prediction], and classes, their names, where they are known.\n"
-      "With --exits: samples, time_ms and flops (without exits), thresholds [{threshold, accuracy, exits [{output, left, "
+      "Data formats: docs/formats/data.md. JSON output: docs/internals/formats/evaluate-output.md\n"
+      "    accuracy (0 to 1), loss (mean cross-entropy; null without scores),\n"
+      "    samples, confusion [label][prediction], and classes, their names, where they are known.\n"
+      "    With --exits: samples, time_ms and flops (without exits), thresholds [{threshold, accuracy, exits [{output, left, "
       "accuracy, bytes}],\n"
-      "flops, time_ms, speed_up}], and gates, the same for the gates of model.yaml; shares are {value, low, high}.\n"
-      "With --target: samples, mae, rmse, and the same for baselines {mean, last_value}. With --anomaly: auc, baseline_auc,\n"
-      "suggested_threshold, false_alerts, detected. With boxes: samples, map50, map, by_class.\n"
+      "    flops, time_ms, speed_up}], and gates, the same for the gates of model.yaml; shares are {value, low, high}.\n"
+      "    With --target: samples, mae, rmse, and the same for baselines {mean, last_value}. With --anomaly: auc, baseline_auc,\n"
+      "    suggested_threshold, false_alerts, detected. With boxes: samples, map50, map, by_class.\n"
       "Examples:\n"
       "  tideline evaluate trained/model.onnx --config trained/model.yaml --data csv:meter/test --target power --horizon 12\n"
       "  tideline evaluate with-exit/model.onnx --config with-exit/model.yaml --data idx:build/third_party/fashion-mnist/t10k "

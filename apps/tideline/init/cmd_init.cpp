@@ -256,7 +256,7 @@ void add_init_command(CLI::App& app, Context& context) {
       "Each setting is marked sure or guessed; the file explains how to check a guess (docs/guides/prepare-a-model.md).\n"
       "Examples:\n"
       "  tideline init yolov8n.onnx --input street.jpg\n"
-      "  tideline init classifier.onnx --out door.yaml --data door/   (door/open/1.jpg, door/shut/7.jpg)");
+      "  tideline init classifier.onnx --out door.yaml --data door/  # door/open/1.jpg, door/shut/7.jpg");
   on_run(command, context, [&context, arguments] { return run_init(context, *arguments); });
 }
 

@@ -282,7 +282,7 @@ void add_plan_command(CLI::App& app, Context& context) {
       "  tideline plan det.onnx --config ocr.yaml --input photo.jpg --cluster home.yaml --plan-out det.plan.json\n"
       "  tideline plan --profile det.profile.json --cluster home.yaml -o json\n"
       "  tideline plan det.onnx --profile camera=pi.profile.json --profile server=xeon.profile.json --cluster home.yaml\n"
-      "  tideline plan --profile det.profile.json --cluster home.yaml --out figures      (site.svg, bars.svg)\n"
+      "  tideline plan --profile det.profile.json --cluster home.yaml --out figures  # site.svg, bars.svg\n"
       "  tideline plan --profile det.profile.json --cluster home.yaml --report plan.html\n"
       "  tideline plan --profile det.profile.json --cluster home.yaml --tolerance 0.01 --plan-out det.plan.json\n"
       "  tideline plan branchy-alexnet.onnx --config branchy-alexnet.yaml --cluster home.yaml --objective accuracy --limit "

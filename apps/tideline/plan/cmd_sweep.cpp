@@ -295,7 +295,7 @@ void add_sweep_command(CLI::App& app, Context& context) {
       "Pi 3\n"
       "is 40 times slower, the mobile PC 2.67 times, and the server's GPU 37.5 times faster (2, 30, 80 and 3000 GFLOP/s).\n\n"
       "Examples:\n"
-      "  tideline sweep --out figures                                AAIoT's Figure 3 on the zoo's AlexNet\n"
+      "  tideline sweep --out figures  # AAIoT's Figure 3 on the zoo's AlexNet\n"
       "  tideline sweep det.onnx --config ocr.yaml --input photo.jpg --cluster home.yaml --out figures\n"
       "  tideline sweep squeezenet --slowdown 8,2,1 --devices camera,gateway,server --rtt 4ms\n"
       "  tideline sweep --table examples/tables/alexnet.json --from 1Mbit/s --to 1Gbit/s --points 31\n"

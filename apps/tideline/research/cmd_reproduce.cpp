@@ -199,7 +199,7 @@ std::string reproduce_footer() {
          "Examples:\n"
          "  tideline reproduce li2018-fig4a --out figures\n"
          "  tideline reproduce li2018-fig4b --out figures --seeds 5\n"
-         "  tideline reproduce li2018-fig4a --out figures --profile-seed 7   (models that were not picked)\n"
+         "  tideline reproduce li2018-fig4a --out figures --profile-seed 7  # models that were not picked\n"
          "  tideline reproduce aaiot-fig2 --table examples/tables/alexnet.json --out figures\n"
          "  tideline reproduce neurosurgeon --out figures --models alexnet,squeezenet\n";
 }

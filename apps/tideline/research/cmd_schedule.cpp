@@ -505,8 +505,8 @@ std::string schedule_footer() {
   return text +
          "Examples:\n"
          "  tideline schedule --generate c2 --servers 50 --tasks 1000 --seed 7 --out city.json\n"
-         "  tideline schedule city.json --policy price --time-limit 5\n"
-         "  tideline schedule city.json --policy price --out result.json\n"
+         "  tideline schedule city.json --policy li2018\n"
+         "  tideline schedule city.json --policy price --time-limit 5 --out result.json\n"
          "  tideline schedule --certify result.json --instance city.json\n"
          "  tideline schedule city.json --policy fixed:2 --bound -o json\n"
          "  tideline schedule city.json --model extended --policy price --out safe.json\n"

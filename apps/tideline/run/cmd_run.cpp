@@ -24,12 +24,12 @@ void add_run_command(CLI::App& app, Context& context) {
       "Start `tideline node --name NAME --listen HOST:PORT` on each host of the cluster file first, or use `tideline local "
       "run`.\n"
       "Examples:\n"
-      "  tideline run pump.onnx --input pump.csv --events scores.jsonl   (in this process, with pump.yaml)\n"
+      "  tideline run pump.onnx --input pump.csv --events scores.jsonl  # in this process, with pump.yaml\n"
       "  tideline run det.onnx --config det.yaml --cluster cluster.yaml --input photo.jpg --verify\n"
       "  tideline run resnet50.onnx --cluster cluster.yaml --profile resnet50.profile.json -n 100 -o json\n"
       "  tideline run det.onnx --config det.yaml --cluster cluster.yaml --input photos/ --plan best.plan.json\n"
-      "  tideline run det.onnx --config det.yaml --cluster cluster.yaml --input rtsp://192.0.2.30/stream1   (until Ctrl-C)\n"
-      "  tideline run branchy.onnx --config branchy.yaml --cluster cluster.yaml --exit exit1   (the best plan for that exit)");
+      "  tideline run det.onnx --config det.yaml --cluster cluster.yaml --input rtsp://192.0.2.30/stream1  # until Ctrl-C\n"
+      "  tideline run branchy.onnx --config branchy.yaml --cluster cluster.yaml --exit exit1  # the best plan for that exit");
   add_trust_option(*command, context);
   add_log_level_option(*command);
   on_run(*command, context, [arguments, beside, command, &context]() -> Status {

@@ -227,6 +227,7 @@ void add_serve_command(CLI::App& app, Context& context) {
       "Examples:\n"
       "  tideline serve resnet50.onnx\n"
       "  tideline serve det.onnx --input photo.jpg --cluster cluster.yaml --cuts Conv_44\n"
+      "  tideline serve det.onnx --input photo.jpg --cluster cluster.yaml --source gateway-2 --deadline 1s\n"
       "  tideline serve --models models --cluster cluster.yaml --listen 192.0.2.10:8000 --api-key-file keys\n"
       "SIGTERM or Ctrl-C drains: accepted requests finish within --timeout, new connections are refused.");
   on_run(*command, context, [arguments, &context] { return run_serve(*arguments, context); });

@@ -14,7 +14,7 @@ void add_manual_command(CLI::App& app, Context& context) {
   command->add_flag("--markdown", *markdown, "Print Markdown instead of a man page");
   command->footer(
       "Examples:\n"
-      "  tideline manual | man -l -                  the same as `man tideline` after installation\n"
+      "  tideline manual | man -l -  # the same as `man tideline` after installation\n"
       "  tideline manual >/usr/local/share/man/man1/tideline.1");
   on_run(*command, context, [&app, markdown]() -> Status {
     fmt::print("{}", *markdown ? manual_markdown(app.tree()) : manual_page(app.tree()));

@@ -758,7 +758,8 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->description(
           "Publish events to this sink (repeatable): a file, - for standard output, mqtt://HOST:PORT/TOPIC, http://.., or a sink "
           "as in "
-          "fleet.yaml, such as '{post: URL, format: ntfy}' for a phone. It serves the tasks given by NAME alone, or else all");
+          "fleet.yaml, such as '{post: \"URL\", format: ntfy}' for a phone. It serves the tasks given by NAME alone, or else "
+          "all");
   command.get_option("--limit")->description("leakage=0.5: keep blocks on the source, by NAME.leakage.json beside the model");
   command
       .add_option("--tolerance", arguments->tolerance,

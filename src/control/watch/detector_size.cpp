@@ -101,8 +101,7 @@ Result<Site> with_detector_size(Site site, DetectorSize size, const std::string&
 std::string size_note(DetectorSize size, std::string_view reason) {
   const std::string chosen = fmt::format("the detector's input is {} x {} pixels{}", size.width, size.height, reason);
   if (longer_side(size) >= kFullSide) return chosen + "; --detector-size changes it";
-  return fmt::format("{}. It finds objects up to about {} % of the distance that --detector-size {} reaches", chosen,
-                     100 * longer_side(size) / kFullSide, kFullSide);
+  return fmt::format("{}. For distant objects, use --detector-size {}", chosen, kFullSide);
 }
 
 // Null if the site has none.
