@@ -57,6 +57,33 @@ TEST(EngineLaneRoom, ASecondImportantFrameQueuesOnTheNodeOnlyBesideALesserOne) {
   EXPECT_FALSE(lane.has_room(Millis(3), important));
 }
 
+// A split's first part and a whole model have reached the gateway, and are due at 300 ms.
+class BehindTwoRuns : public Decisions {
+ protected:
+  void SetUp() override {
+    const Contract relaxed{.guaranteed_hz = 1, .deadline = Millis(300)};
+    ASSERT_TRUE(starts(0, relaxed, {.latency = Millis(125), .engine = "gateway", .engine_time = Millis(25), .link = "up"}));
+    ASSERT_TRUE(starts(1, relaxed, local(55)));
+  }
+  static RouteTerms local(double ms) { return {.latency = Millis(ms), .engine = "gateway", .engine_time = Millis(ms)}; }
+  bool starts(double now, const Contract& contract, const RouteTerms& terms) {
+    const TaskId task = dispatcher_.add_task();
+    dispatcher_.offer(task, contract, {{kLocal, terms}});
+    dispatcher_.submit(Millis(now), task, {.arrived = Millis(now)});
+    return std::ranges::count(step(now), task, &Action::task) == 1;
+  }
+};
+
+TEST_F(BehindTwoRuns, AGuaranteedFrameThatIsDueEarlierReachesTheNode) {
+  EXPECT_TRUE(starts(2, {.guaranteed_hz = 4, .deadline = Millis(80)}, local(1)));
+}
+
+TEST_F(BehindTwoRuns, AFrameWaitsIfItIsDueLaterOrHasALesserClaim) {
+  EXPECT_FALSE(starts(2, {.guaranteed_hz = 4, .deadline = Millis(300)}, local(1)));
+  EXPECT_FALSE(starts(2, {.priority = -1, .guaranteed_hz = 4, .deadline = Millis(80)}, local(1)));
+  EXPECT_FALSE(starts(2, {.deadline = Millis(80)}, local(1)));
+}
+
 class AfterALateResult : public Decisions {
  protected:
   void SetUp() override {

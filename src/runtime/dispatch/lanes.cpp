@@ -37,6 +37,12 @@ bool preempts(const EngineLane::Work& next, const EngineLane::Work& running) {
   return running.is_spare && !running.continues && (!next.is_spare || (next.is_urgent && next.priority > running.priority));
 }
 
+// Among guaranteed frames. `sent` has gone to the node `age` before `next`.
+bool outranks(const EngineLane::Work& next, const EngineLane::Work& sent, Millis age) {
+  if (next.is_spare || sent.is_spare) return false;
+  return next.priority == sent.priority ? next.deadline + age < sent.deadline : next.priority > sent.priority;
+}
+
 }  // namespace
 
 void LinkLane::set_allowance(std::uint64_t user, Millis allowance) {
@@ -138,8 +144,8 @@ bool EngineLane::has_room(Millis now, const Work& work) const {
     if (other.continues && now - claim.began > span) continue;
     // Frames for a link go before the runs that start with them, which would otherwise always keep the engine from them.
     if (work.continues && !other.continues && claim.began == now) continue;
-    // The node's queue decides between priorities, but only among the frames that it has got.
-    if (!work.is_spare && !other.is_spare && other.priority < work.priority) {
+    // The node's queue decides by priority and deadline, but only among the frames that it has got.
+    if (outranks(work, other, now - claim.began)) {
       lesser_runs += other.continues || other.time <= kBriefRun ? 0 : 1;
       continue;
     }

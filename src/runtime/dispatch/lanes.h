@@ -79,7 +79,8 @@ class EngineLane {
     bool is_spare = false;   // the node would preempt it for a guaranteed frame
     Millis patience{0};      // it waits for spare runs that end within this time, instead of preempting them
     std::int64_t priority = 0;
-    bool is_urgent = false;  // although it is spare, it preempts the spare runs of lower priorities
+    bool is_urgent = false;           // although it is spare, it preempts the spare runs of lower priorities
+    Millis deadline = Millis::max();  // its task's
   };
 
   void set_workers(int workers) { workers_ = workers; }

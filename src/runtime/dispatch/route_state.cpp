@@ -80,7 +80,8 @@ EngineLane::Work RouteState::engine_work(bool is_spare, bool is_urgent) const {
           .is_spare = is_spare,
           .patience = allowance,
           .priority = priority,
-          .is_urgent = is_urgent};
+          .is_urgent = is_urgent,
+          .deadline = task_deadline};
 }
 
 bool RouteState::has_engine_room(Millis now, bool is_spare) const {
