@@ -55,6 +55,7 @@ WITHOUT_NODES = [
     ("calibrate --time 1s", BOTH),
     (f"plan --cluster site.yaml {PROFILES}", BOTH),
     (f"plan --cluster site.yaml {PROFILES} --pareto latency,upload", BOTH),
+    (f"plan --cluster site.yaml {PROFILES} --source no-such-node", JSON),
     (f"plan --cluster site.yaml {PROFILES} --limit latency=0.001ms", JSON),
     (f"plan {DETECTOR} --cluster site.yaml {PROFILES} --cuts resize", JSON),
     (f"plan {DETECTOR} --cluster site.yaml {PROFILES} --cuts no-such-layer", JSON),
@@ -495,7 +496,7 @@ class Observer:
         return f"http://{self.host}:{server.server_port}/"
 
     def alarm_site(self, site):
-        """An alarm goes to a chat, and is accepted as normal."""
+        """An alarm goes to a chat and is accepted as normal. Then its sensor is forgotten."""
         sink = shlex.quote(json.dumps({"post": self.chat_service(site), "format": "chat"}))
         source = shlex.quote(f"fans={{listen: '{self.address('readings')}', fields: [x]}}")
         watch = self.start(site, f"watch closed-form {source} --site mill --rate 1 --deadline 30s --profile-time 0.1 "
@@ -508,6 +509,9 @@ class Observer:
             alarm = {"task": "fans", "sensor": "east", "start_ms": json.load(reply)["sensors"][0]["alerts"][0]["start_ms"]}
         self.wait_for_route("status 200", "alarms", "/accept", json.dumps(alarm).encode())
         self.route("alarms", "/accept", json.dumps(alarm | {"start_ms": 1}).encode(), case="of no alarm")
+        self.route("alarms", "/pause", b'{"task": "missing"}', case="of no task")
+        self.route("alarms", "/forget", b'{"task": "fans"}', case="without a sensor")
+        self.wait_for_route("status 200", "alarms", "/forget", b'{"task": "fans", "sensor": "east"}')
         watch.stop(signal.SIGTERM)
         self.commands([("watch --site mill --accept fans/missing", ())])
 
