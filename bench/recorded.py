@@ -34,10 +34,16 @@ def split_table(lines: list[str]) -> str:
                  for tensor, photo in zip(rows, rows[len(rows) // 2:]))
 
 
+def phase_text(cell: str) -> str:
+    speed, _, duration = cell.partition(" for ")
+    return f"{duration} at {100 * float(speed):g} % speed"
+
+
 def main_result(lines: list[str]) -> str:
     """Each phase of `neighbour` at its highest load."""
     rows = [row for row in printed_rows(lines) if "Load" in row]
-    return table({"server's speed": row["Server's speed"], "fleet": row["Fleet"], "`serve` with a deadline": row["`serve`"],
+    return table({"server": phase_text(row["Server's speed"]), "fleet": row["Fleet"],
+                  "`serve`, given deadline and rate": row["`serve`"],
                   "plain `serve`": row["`serve` without flags"], "queue of whole models": row["Rival"]}
                  for row in rows if row["Load"] == rows[-1]["Load"])
 
