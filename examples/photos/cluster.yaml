@@ -5,6 +5,6 @@ nodes:
   - {name: gateway, tier: edge, address: 127.0.0.1:7581, slowdown: 20}
   - {name: server, tier: cloud, address: 127.0.0.1:7582}
 links:
-  - {from: camera, to: gateway, bandwidth: 50Mbit/s, rtt: 2ms}
+  - {from: camera, to: gateway, bandwidth: 50Mbit/s, rtt: 2ms, metered: false}
   - {from: gateway, to: server, bandwidth: 250kbit/s, rtt: 20ms}
 source: camera

@@ -9,7 +9,7 @@ import urllib.request
 
 import numpy
 import yaml
-from harness import ROOT, Case, frozen_costs
+from harness import ROOT, THIRD_PARTY, Case, frozen_costs
 from PIL import Image
 
 sys.path.insert(0, str(ROOT / "tests/guides"))
@@ -26,7 +26,7 @@ class Ntfy(Case):
         self.enterContext(frozen_costs())
         self.reader = reader = self.enterContext(Reader(self.use_folder()))
         reader.install()
-        reader.environment["PATH"] += f":{reader_files.THIRD_PARTY / 'ntfy/bin'}"
+        reader.environment["PATH"] += f":{THIRD_PARTY / 'ntfy/bin'}"
         for name in ("yolox_nano.onnx", "clip.mp4"):
             reader_files.WRITERS[name](reader.folder / name)
         self.url = reader.localise(f"http://{SERVER}")

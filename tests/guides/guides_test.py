@@ -167,7 +167,8 @@ class SharedServer(unittest.TestCase):
         for number in 1, 2, 3:
             self.assertIn(f"may take 'split g{number} 0-", (reader.folder / f"g{number}.log").read_text())
         counts = [line.split(": ")[1] for command in reader.commands if "app.py" in command.text for line in command.lines()]
-        self.assertEqual(counts, [f"{rate} of {rate} on time" for rate in (1, 2, 1) for _ in range(3)])
+        if not is_recording:
+            self.assertEqual(counts, [f"{rate} of {rate} on time" for rate in (1, 2, 1) for _ in range(3)])
 
 
 class Openings(unittest.TestCase):

@@ -30,7 +30,7 @@ import reader_files
 import transcripts
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "hub"))
-from harness import BINARY, ROOT, Broker, Camera, Child
+from harness import BINARY, ROOT, THIRD_PARTY, Broker, Camera, Child
 from mock_hub import MockHub  # noqa: E402
 
 PROGRAMS = BINARY.parent
@@ -92,7 +92,7 @@ class Reader(contextlib.ExitStack):
         shutil.copytree(ROOT / "examples", self.folder / "examples")
         (self.folder / "build/release").mkdir(parents=True)
         (self.folder / "build/release/bin").symlink_to(PROGRAMS)
-        (self.folder / "build/third_party").symlink_to(reader_files.THIRD_PARTY)
+        (self.folder / "build/third_party").symlink_to(THIRD_PARTY)
 
     def install(self):
         self.environment["PATH"] = f"{PROGRAMS}:{self.environment['PATH']}:/usr/sbin"

@@ -18,7 +18,7 @@ import unittest
 import urllib.request
 
 import yaml
-from harness import frozen_costs
+from harness import THIRD_PARTY, frozen_costs
 from PIL import Image
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "guides"))
@@ -68,7 +68,7 @@ class HomeAssistant(unittest.TestCase):
         self.start_home_assistant()
 
     def start_home_assistant(self):
-        self.core = self.reader.start(f"'{reader_files.THIRD_PARTY}/home-assistant/bin/python' '{HERE}/home_assistant_core.py' "
+        self.core = self.reader.start(f"'{THIRD_PARTY}/home-assistant/bin/python' '{HERE}/home_assistant_core.py' "
                                       f"'{self.reader.folder}/hass' {self.reader.localise(BROKER)}")
         self.reader.wait_for("Home Assistant", lambda: {"ready": True} in self.core.events())
 
