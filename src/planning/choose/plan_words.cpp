@@ -302,13 +302,17 @@ std::vector<std::string> changes_of(const PlanAnswer& answer) {
     const bool is_other_file = !candidate.plan.variant.empty() && candidate.plan.variant != answer.plan.variant;
     const bool is_idle_bottleneck = candidate.plan.variant.starts_with("bottleneck") && candidate.kind == Kind::kNative;
     if (is_no_rival(answer, candidate) || is_unlisted(answer, candidate) || is_other_file || is_idle_bottleneck) continue;
+    // A plan that divides the network between later nodes is a split too, so "the best split" would seem to mean it.
+    const bool is_second_split =
+        candidate.kind == Kind::kCut && !answer.is_of_table() && unsplit_words(answer, answer.plan).empty();
+    const std::string name = is_second_split ? "a split that starts on " + candidate.plan.segments[0].node : candidate.name;
     if (const std::vector<WouldWin>& changes = answer.what_if->changes[i]; !changes.empty())
       lines.push_back(fmt::format(
-          "{} would win with {}", candidate.name,
+          "{} would win with {}", name,
           candidate.kind == Kind::kCut ? changes_for_cut(changes, answer.what_if->is_complete) : in_a_sentence(changes)));
     else if (answer.what_if->is_complete &&
              (answer.is_of_table() ? candidate.kind != Kind::kRoute : candidate.kind == Kind::kCut))
-      lines.push_back(fmt::format("{}: no change of one link, node or limit would make it win", candidate.name));
+      lines.push_back(fmt::format("{}: no change of one link, node or limit would make it win", name));
   }
   if (!answer.what_if->is_complete)
     lines.emplace_back("the search was cut short; `tideline sweep --vary` explores one parameter fully");
