@@ -497,9 +497,9 @@ std::string schedule_footer() {
     text += fmt::format("  {:<14} {}\n",
                         policy.argument.empty() ? std::string(policy.name) : fmt::format("{}:{}", policy.name, policy.argument),
                         policy.summary);
-  text += "Online policies (tasks arrive in the order of the file, or as --events says):\n";
+  text += "Online policies, such as price-recut, take tasks in the order of the file, or as --events says.\n";
   for (const OnlinePolicyEntry& policy : online_policies())
-    text += fmt::format("  {:<16} {}{}\n", policy.name, policy.summary, policy.needs_history ? " [--history]" : "");
+    text += fmt::format("    {:<16} {}{}\n", policy.name, policy.summary, policy.needs_history ? " [--history]" : "");
   text += "Kinds of instances:\n";
   for (const GeneratorKind& kind : generator_kinds()) text += fmt::format("  {:<14} {}\n", kind.name, kind.summary);
   return text +
