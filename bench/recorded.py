@@ -42,7 +42,7 @@ def phase_text(cell: str) -> str:
 def main_result(lines: list[str]) -> str:
     """Each phase of `neighbour` at its highest load."""
     rows = [row for row in printed_rows(lines) if "Load" in row]
-    return table({"server": phase_text(row["Server's speed"]), "fleet": row["Fleet"],
+    return table({"phase of the server": phase_text(row["Server's speed"]), "fleet": row["Fleet"],
                   "`serve`, given deadline and rate": row["`serve`"],
                   "plain `serve`": row["`serve` without flags"], "queue of whole models": row["Rival"]}
                  for row in rows if row["Load"] == rows[-1]["Load"])
