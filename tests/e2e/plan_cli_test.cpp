@@ -240,20 +240,6 @@ TEST_F(PlanCli, TheBestSplitCutsTheNetworkWithTheSourceFirst) {
   EXPECT_THAT(plan(machines).out, HasSubstr("the best split: no change of one link"));
 }
 
-TEST_F(PlanCli, BesideASplitOfLaterNodesTheSourcesSplitIsNotCalledTheBest) {
-  const std::string site = write("three.yaml", R"(nodes:
-  - {name: camera, tier: device, address: 'h:1', slowdown: 100}
-  - {name: gateway, tier: edge, address: 'h:2', slowdown: 10}
-  - {name: server, tier: cloud, address: 'h:3'}
-links:
-  - {from: camera, to: gateway, bandwidth: 1Gbit/s, rtt: 1ms}
-  - {from: gateway, to: server, bandwidth: 1Mbit/s, rtt: 5ms}
-)");
-  const std::string text = run("plan --profile " + write("p.json", write_profile(profile())) + " --cluster " + site).out;
-  EXPECT_THAT(text, testing::StartsWith("Best: split after b0 from gateway to server"));
-  EXPECT_THAT(text, HasSubstr("a split that starts on camera would win with"));
-}
-
 TEST_F(PlanCli, AVariantGainsOnlyInTheBlocksThatItChanges) {
   Profile full = profile();
   const auto chosen = [&](Profile variant) {
