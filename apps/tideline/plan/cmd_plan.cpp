@@ -282,6 +282,7 @@ void add_plan_command(CLI::App& app, Context& context) {
       "  tideline plan det.onnx --config ocr.yaml --input photo.jpg --cluster home.yaml --plan-out det.plan.json\n"
       "  tideline plan det.onnx --profile camera=pi.profile.json --profile server=xeon.profile.json --cluster home.yaml\n"
       "  tideline plan --profile det.profile.json --cluster home.yaml --report plan.html\n"
+      "  tideline plan --table examples/tables/alexnet.json\n"
       "  tideline plan --table examples/tables/site.json --objective energy --limit latency=200ms");
   add_trust_option(*command, context);
   on_run(*command, context, [&context, options, command, privately]() -> Status {
