@@ -29,6 +29,20 @@ class SlowdownProfile(Case):
         self.assertIn("do not match exactly one --slowdown-profile", head.output)
         self.assertNotIn("--slowdown-profile", tail.output)
 
+    def test_a_head_is_told_from_a_whole_model_with_as_many_blocks(self):
+        self.use_folder()
+        for model in "lenet5", "ds-cnn":
+            self.tideline(f"zoo {model} -o {model}.onnx")
+            self.tideline(f"profile {model}.onnx --time 1s --out {model}.json")
+        cut = len(json.loads((self.folder / "lenet5.json").read_text())["blocks"])
+        nodes = [self.new_node(name, "--slowdown-profile=lenet5.json", "--slowdown-profile=ds-cnn.json").start()
+                 for name in ("head", "tail")]
+        write_json(self.folder / "site.yaml", {
+            "version": 2, "nodes": [{"name": node.name, "tier": "edge", "address": node.address} for node in nodes],
+            "links": [{"from": "head", "to": "tail", "bandwidth": "1Gbit/s", "rtt": "1ms"}]})
+        self.tideline(f"run ds-cnn.onnx --cluster site.yaml --cuts {cut} -n 2 --verify")
+        self.assertNotIn("--slowdown-profile", nodes[0].output)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -1,6 +1,5 @@
 #include "slowdown_profiles.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "core/base/limits.h"
@@ -18,6 +17,17 @@ bool is_segment_of(const Profile& profile, const SegmentRun& run) {
          (end == profile.blocks.size() || run.output_bytes == profile.cuts[end].bytes);
 }
 
+std::optional<Nanos> time_in(const std::vector<Profile>& profiles, const SegmentRun& run) {
+  std::vector<const Profile*> matches;
+  for (const Profile& profile : profiles)
+    if (is_segment_of(profile, run)) matches.push_back(&profile);
+  // The head of one model can have as many blocks as the whole of another.
+  if (matches.size() > 1)
+    std::erase_if(matches, [&](const Profile* profile) { return run.output_bytes != profile->cuts[run.last_block + 1].bytes; });
+  if (matches.size() != 1) return std::nullopt;
+  return std::chrono::duration_cast<Nanos>(segment_time(*matches.front(), run.first_block, run.last_block));
+}
+
 }  // namespace
 
 Result<SegmentTimes> read_slowdown_profiles(const std::vector<std::string>& files) {
@@ -28,12 +38,7 @@ Result<SegmentTimes> read_slowdown_profiles(const std::vector<std::string>& file
     TIDELINE_TRY(Profile profile, parse_profile(text, file));
     profiles.push_back(std::move(profile));
   }
-  return SegmentTimes([profiles = std::move(profiles)](const SegmentRun& run) -> std::optional<Nanos> {
-    const auto matches = [&](const Profile& profile) { return is_segment_of(profile, run); };
-    if (std::ranges::count_if(profiles, matches) != 1) return std::nullopt;
-    const Profile& profile = *std::ranges::find_if(profiles, matches);
-    return std::chrono::duration_cast<Nanos>(segment_time(profile, run.first_block, run.last_block));
-  });
+  return SegmentTimes([profiles = std::move(profiles)](const SegmentRun& run) { return time_in(profiles, run); });
 }
 
 }  // namespace tideline::app
