@@ -431,7 +431,8 @@ TEST(SickServer, OneThatStaysSickIsNamedAndDisturbsNoRoute) {
     site.run(100s, kRound);
     SCOPED_TRACE(site.story());
     EXPECT_EQ(site.nodes.hosts.at("a")->deployments, deployments);
-    EXPECT_LE(site.nodes.rehearsals, 12);
+    // For each task, a first check and six retries: their delays of 2 to 64 s fit if the jitter shortens them.
+    EXPECT_LE(site.nodes.rehearsals, 2 * 7);
     const std::string state =
         server.foreign_share > 0 ? "has refused its reservation, but offers spare capacity" : "is unavailable to it";
     EXPECT_THAT(site.first_task().notes, testing::Contains(testing::StartsWith("node 'cloud' " + state + ": node cloud: ")));
