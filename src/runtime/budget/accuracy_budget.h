@@ -57,7 +57,7 @@ class AccuracyBudget {
 
   // For the next frame of video. 0: that of its plan.
   std::uint8_t quantiser() const;
-  // From which frames that wait for their link are lowered. The same checks steer it, but it has no cautious start.
+  // For frames on a congested link. The same checks steer it, but it has no cautious start.
   std::uint8_t congested_quantiser() const;
   // As BoxFollower::Limit, for the results of that option.
   std::optional<std::uint32_t> following_limit(const Option& option) const;

@@ -52,8 +52,26 @@ TEST(LoweredQuantiser, CountsFromTheSteeredOneUnlessChecksWantFineVideo) {
   EXPECT_EQ(at_level(38, 30), 44);
   EXPECT_EQ(at_level(42, 51), 51);
   EXPECT_EQ(at_level(20, 30), 20);
-  EXPECT_EQ(at_level(18, 30, 28), 34);
-  EXPECT_EQ(at_level(16, 30, 22), 16);
+}
+
+TEST(DispatchExecutor, VideoLeavesItsCautiousStartOnlyOnACongestedLink) {
+  DispatchHub own_hub;
+  DispatchExecutor dispatching(own_hub, {});
+  std::vector<int> quantisers;
+  const auto note = [&](const InferRequest& request) {
+    quantisers.push_back(request.quantiser);
+    return InferResponse();
+  };
+  Contract contract = kOnce;
+  // Without an income it pays for no level.
+  contract.video["video"] = {.lower = {{.quantiser = 30, .extra_loss = 1}}};
+  dispatching.offer(contract,
+                    {route(1, note, {.latency = Millis(60'000), .link = "up", .link_time = Millis(600'000), .option = "video"})});
+  const InferRequest frame{.quantiser = 18, .congested_quantiser = 28};
+  auto first = dispatching.start(frame), second = dispatching.start(frame);
+  EXPECT_TRUE(first.value()->wait());
+  EXPECT_TRUE(second.value()->wait());
+  EXPECT_THAT(quantisers, testing::ElementsAre(18, 28));
 }
 
 TEST(DispatchExecutor, RetriesOnlyWhatTheRouteHasCaused) {

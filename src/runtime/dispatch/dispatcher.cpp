@@ -41,6 +41,8 @@ constexpr Millis kRecheckMin{10}, kRecheckMax{500};
 
 // A frame is lowered by one level for each such share of its route's allowance that it has waited.
 constexpr double kWaitPerLevel = 0.5;
+// After a link was last full. One fine frame between coarse ones takes the bytes of ten, and would fill it again.
+constexpr Millis kCongestedFor{5000};
 
 // Null: the route has one quality.
 const VideoLevels* levels_of(const Contract& contract, const RouteState& route) {
@@ -631,9 +633,12 @@ std::uint8_t Dispatcher::lowered_quantiser(Millis now, Task& task, const Frame& 
 
 bool Dispatcher::note_full_links(Millis now, Task& task) {
   if (task.waiting == 0) return false;
-  for (RouteState& route : task.routes)
-    if (levels_of(task.contract, route) != nullptr && !route.link->has_room(now, route.link_work(task.guarantee.has_token(now))))
-      route.full_at = now;
+  for (RouteState& route : task.routes) {
+    if (levels_of(task.contract, route) == nullptr) continue;
+    if (route.link->has_room(now, route.link_work(task.guarantee.has_token(now)))) continue;
+    route.full_at = now;
+    route.link->note_full(now);
+  }
   return std::ranges::count(task.routes, now, &RouteState::full_at) > 0;
 }
 
@@ -641,6 +646,7 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
   Task& task = tasks_.at(chosen.task);
   Frame& frame = task.frames.at(chosen.frame);
   RouteState& route = *chosen.route;
+  const bool is_congested = route.link != nullptr && route.link->full_at() >= std::min(frame.entered, now - kCongestedFor);
   const AttemptId id = ++last_id_;
   std::optional<CutLadder::Choice> cut;
   // A retry takes the planned cut. The age of a backlog that may not be dropped must not rule out the cuts that would clear it.
@@ -666,6 +672,7 @@ void Dispatcher::start(Millis now, const Candidate& chosen) {
                       .is_guaranteed = chosen.is_guaranteed,
                       .is_standby = chosen.is_standby,
                       .is_hedge = chosen.is_hedge,
+                      .is_congested = is_congested,
                       .quantiser = lowered_quantiser(now, task, frame, route),
                       .cut = other_cut});
   claim_lanes(now, id, route, cut, route.link_work(chosen.is_guaranteed),

@@ -56,6 +56,7 @@ struct Action {
   bool is_guaranteed = false;  // the frame is within its task's guarantee
   bool is_standby = false;     // the node should run it only on idle workers
   bool is_hedge = false;       // another attempt of the frame is running
+  bool is_congested = false;   // video of any task has lately waited for its link
   std::uint8_t quantiser = 0;  // of a lowered frame of video; 0: the planned quality
   std::uint32_t cut = 0;       // the CutTerms::blocks of another cut than the planned one, or 0
 };

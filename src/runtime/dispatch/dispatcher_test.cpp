@@ -175,6 +175,28 @@ TEST_F(Decisions, OnlyAWaitForTheLinkLowersVideoAndOnlyFromSavings) {
   EXPECT_EQ(quantiser_after_a_wait(slow_link), 36);
 }
 
+TEST_F(Decisions, ALinkStaysCongestedForFiveSecondsAlsoForANewRoute) {
+  contract_.may_drop = false;
+  contract_.video["video"] = {.lower = {{36, 1}}, .income = 1};
+  routes_ = {{kRemote, {.latency = Millis(300), .link = "up", .link_time = Millis(600), .option = "video"}}};
+  offer();
+  const auto is_congested = [&](double now) {
+    const Action action = only_action(now);
+    dispatcher_.end(Millis(now + 300), action.attempt, {});
+    return action.is_congested;
+  };
+  submit(0);
+  submit(0);
+  EXPECT_FALSE(is_congested(0));
+  EXPECT_TRUE(is_congested(300));
+  routes_.front().id += 10;
+  offer();
+  submit(4000);
+  EXPECT_TRUE(is_congested(4000));
+  submit(5500);
+  EXPECT_FALSE(is_congested(5500));
+}
+
 TEST(LossAccount, OneExactResultPaysInForEachResultOfVideo) {
   const VideoLevels levels{.lower = {{34, 1}}, .income = 1};
   LossAccount account;

@@ -39,6 +39,9 @@ class LinkLane {
   bool has_room(Millis now, const Work& work) const;
   // The latency of an attempt that begins now.
   Millis predict(Millis now, const Work& work) const;
+  // When it last had no room for a waiting frame of video, of any task.
+  Millis full_at() const { return full_at_; }
+  void note_full(Millis now) { full_at_ = now; }
 
   void begin(Millis now, AttemptId attempt, const Work& work);
   // `is_measured`: its duration was the lane's doing. Returns whether it has met a queue beyond the allowance.
@@ -66,6 +69,7 @@ class LinkLane {
   double speed_ = 1;  // relative to the plan
   Millis congested_at_{0};
   Millis late_at_ = Millis::min();
+  Millis full_at_ = Millis::min();
   int late_lead_ = 0;  // of late guaranteed attempts over those on time
 };
 

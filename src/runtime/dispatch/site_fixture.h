@@ -41,7 +41,7 @@ struct SimulatedSite {
 
 struct SimulatedOutcome {
   struct Camera {
-    int offered = 0, on_time = 0, late = 0, dropped = 0, local = 0, hedges = 0;
+    int offered = 0, on_time = 0, late = 0, dropped = 0, local = 0, hedges = 0, congested = 0;
     Millis silence{0};                         // the longest time without a result on time
     std::map<std::uint8_t, int> lowered = {};  // by quantiser
     double share() const { return static_cast<double>(on_time) / offered; }
@@ -163,6 +163,7 @@ class SiteSimulation {
     const std::size_t index = frames_.at(action.frame).first;
     outcome_.cameras[index].hedges += action.is_hedge ? 1 : 0;
     if (action.route == kLocal) return engine_.push_back({action});
+    outcome_.cameras[index].congested += action.is_congested ? 1 : 0;
     if (action.quantiser != 0) ++outcome_.cameras[index].lowered[action.quantiser];
     const Work head{action, site_.cameras[index].head_time / site_.local_time};
     if (head.left <= 0) return send(action);

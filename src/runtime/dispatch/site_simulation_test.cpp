@@ -83,7 +83,10 @@ TEST(SiteSimulation, LoweredVideoSavesFramesAndStaysWithinItsAccount) {
 }
 
 TEST(SiteSimulation, VideoIsNotLoweredWhileItsLinkHasRoom) {
-  for (const Camera& camera : simulate(with_levels({})).cameras) EXPECT_TRUE(camera.lowered.empty());
+  for (const Camera& camera : simulate(with_levels({})).cameras) {
+    EXPECT_TRUE(camera.lowered.empty());
+    EXPECT_EQ(camera.congested, 0);
+  }
 }
 
 TEST(SiteSimulation, AHealthyLinkCarriesEveryFrameOnce) {
