@@ -52,6 +52,10 @@ TEST(LoweredQuantiser, CountsFromTheSteeredOneUnlessChecksWantFineVideo) {
   EXPECT_EQ(at_level(38, 30), 44);
   EXPECT_EQ(at_level(42, 51), 51);
   EXPECT_EQ(at_level(20, 30), 20);
+  EXPECT_EQ(at_level(18, 30, 28), 34);
+  EXPECT_EQ(at_level(18, 0, 28), 28);
+  EXPECT_EQ(at_level(16, 30, 22), 22);
+  EXPECT_EQ(at_level(0, 0, 28), 0);
 }
 
 TEST(DispatchExecutor, VideoLeavesItsCautiousStartOnlyOnACongestedLink) {

@@ -224,9 +224,8 @@ class DispatchHub::Request final : public Executor::Pending {
     if (action.is_standby && may_be_spare && owner_.contract_.may_duplicate && !owner_.options_.choose)
       attempt->queued_on = action.route;
     attempt->request = request_;
-    std::uint8_t& quantiser = attempt->request.quantiser;
-    if (action.is_congested && quantiser != 0) quantiser = std::max(quantiser, request_.congested_quantiser);
-    if (action.quantiser != 0) quantiser = at_level(quantiser, action.quantiser);
+    const std::uint8_t congested = action.is_congested ? request_.congested_quantiser : std::uint8_t{0};
+    attempt->request.quantiser = at_level(request_.quantiser, action.quantiser, congested);
     if (!owner_.options_.renews_timeout)
       attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - timeout_from_);
     const Contract& contract = owner_.contract_;

@@ -41,7 +41,7 @@ constexpr Millis kRecheckMin{10}, kRecheckMax{500};
 
 // A frame is lowered by one level for each such share of its route's allowance that it has waited.
 constexpr double kWaitPerLevel = 0.5;
-// After a link was last full. One fine frame between coarse ones takes the bytes of ten, and would fill it again.
+// After a link was last full. One fine frame between coarse ones takes far more bytes, and would fill it again.
 constexpr Millis kCongestedFor{5000};
 
 // Null: the route has one quality.
