@@ -82,7 +82,7 @@ class DenseTest(Case):
 
     def train_and_kill_a_worker(self, options="", node=None, **keys):
         process = self.start(options, checkpoint={"folder": "killed"}, **keys)
-        while process.poll() is None and not any(self.folder.glob("killed/*")):
+        while process.poll() is None and not (self.folder / "killed/checkpoint.tlc").exists():
             time.sleep(0.002)
         lists = pathlib.Path(f"/proc/{(node or process).pid}/task").glob("*/children")
         os.kill(int(" ".join(each.read_text() for each in lists).split()[-1]), signal.SIGKILL)
