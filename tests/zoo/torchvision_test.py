@@ -1,4 +1,4 @@
-"""`zoo --weights` against torchvision: random states of every variant, and timm's trained ResNet-18 from the hub (47 MB)."""
+"""`zoo --weights` against torchvision: random states of every variant, and two of timm's trained networks from the hub (61 MB)."""
 import json
 import os
 import struct
@@ -13,7 +13,8 @@ from PIL import Image
 
 PHOTOS = THIRD_PARTY / "photos"
 TRAINED = "hf:timm/resnet18.a1_in1k@491b427b45c94c7fb0e78b5474cc919aff584bbf"
-DAISY = 985
+TRAINED_MOBILENET = "hf:timm/mobilenetv2_100.ra_in1k@5afa12513b048c79b9147a5d210e9bdc50035481"
+DAISY, PALACE = 985, 698
 VARIANTS = {"alexnet": "alexnet", "squeezenet1_0": "squeezenet", "squeezenet1_1": "squeezenet", "mobilenet_v2": "mobilenet-v2",
             "resnet18": "resnet18", "resnet50": "resnet50",
             **{f"shufflenet_v2_x{width}": "shufflenet-v2" for width in ("0_5", "1_0", "1_5", "2_0")}}
@@ -53,6 +54,18 @@ def random_network(variant):
             layer.bias.uniform_(-0.1, 0.3)
     net(torch.randn(1, 3, 224, 224))
     return net.eval()
+
+
+def mobilenet_with(timm_state):
+    """torchvision's network, with timm's layers assigned in the order in which they run."""
+    first, *others = sorted({name[:len("blocks.0.0")] for name in timm_state if name.startswith("blocks.")})
+    names = ["conv_stem", "bn1", *(f"{first}.{part}" for part in ("conv_dw", "bn1", "conv_pw", "bn2")),
+             *(f"{block}.{part}" for block in others for part in ("conv_pw", "bn1", "conv_dw", "bn2", "conv_pwl", "bn3")),
+             "conv_head", "bn2", "classifier"]
+    net = torchvision.models.mobilenet_v2().eval()
+    for name, layer in zip(names, (layer for layer in net.modules() if hasattr(layer, "weight")), strict=True):
+        layer.load_state_dict({key: timm_state[f"{name}.{key}"] for key in layer.state_dict()})
+    return net
 
 
 class Torchvision(Case):
@@ -102,10 +115,11 @@ class Torchvision(Case):
         self.tideline("zoo squeezenet --weights state -o net.onnx")
         self.learn_two_photographs()
 
-    def test_timms_mobilenet_recognises_a_flower(self):
-        self.tideline("zoo mobilenet-v2 --weights hf:timm/mobilenetv2_100.ra_in1k@5afa12513b048c79b9147a5d210e9bdc50035481")
-        event = self.tideline(f"run mobilenet-v2.onnx --input {PHOTOS}/flower.jpg -n 1 --events -").stdout.splitlines()[0]
-        self.assertIn(DAISY, [each["class"] for each in json.loads(event)["answer"]["classes"]])
+    def test_timms_mobilenet_has_the_logits_of_pytorch_and_recognises_a_building(self):
+        self.tideline(f"zoo mobilenet-v2 --weights {TRAINED_MOBILENET} -o net.onnx")
+        self.compare_logits(mobilenet_with(load_state(next(self.folder.glob("cache/**/model.safetensors")))))
+        event = self.tideline(f"run net.onnx --input {PHOTOS}/china.jpg -n 1 --events -").stdout.splitlines()[0]
+        self.assertIn(PALACE, [each["class"] for each in json.loads(event)["answer"]["classes"]])
 
     def test_a_trained_network_recognises_a_flower_and_takes_a_new_head(self):
         self.tideline(f"zoo resnet18 --weights {TRAINED} -o first.onnx")
