@@ -63,6 +63,8 @@ class Ntfy(Case):
 
         night = next(body for language, body in code_blocks(GUIDE) if language == "yaml")
         (sink,) = yaml.safe_load(self.reader.localise(night))["events"]
+        # Only a fleet's sink can name tasks.
+        self.assertEqual(sink.pop("tasks"), ["door"])
         for hour, count in ((12, 1), (23, 2)):
             self.set_local_hour(hour)
             self.reader.run(f"tideline watch yolox_nano.onnx clip.mp4 --drop none --events '{json.dumps(sink)}'")
