@@ -55,6 +55,14 @@ Result<std::optional<TileGrid>> grid_of(const TilesArguments& arguments) {
                                                         kTileGridMax, printable(arguments.grid))};
 }
 
+// One tile for each node, as square as possible. With a tile more, one node would compute two while the others wait.
+TileGrid exact_grid_for(std::size_t nodes) {
+  std::size_t rows = 1;
+  for (std::size_t divisor = 2; divisor * divisor <= nodes; ++divisor)
+    if (nodes % divisor == 0) rows = divisor;
+  return {static_cast<std::uint32_t>(rows), static_cast<std::uint32_t>(nodes / rows)};
+}
+
 // At least a tile for each node, as square as can be.
 TileGrid grid_for(std::size_t nodes) {
   TileGrid grid;
@@ -148,8 +156,14 @@ Result<PlanTiling> tiling_by(const TilesArguments& arguments, const std::optiona
   }
   if (arguments.strips) return PlanTiling{.kind = PlanTiling::Kind::kStrips, .last_block = last_block, .nodes = arguments.nodes};
   const std::size_t workers = arguments.nodes.empty() ? cluster.nodes.size() : arguments.nodes.size();
-  const TileGrid grid = given.value_or(grid_for(workers));
-  TIDELINE_TRY(const Tiling tiling, best_tiling(loaded.model, loaded.chain, grid, last_block, workers));
+  TileGrid grid = given.value_or(exact_grid_for(workers));
+  auto found = best_tiling(loaded.model, loaded.chain, grid, last_block, workers);
+  if (!given && (!found || grid.columns > kTileGridMax)) {
+    // The last block's output may have fewer columns than there are nodes.
+    grid = grid_for(workers);
+    found = best_tiling(loaded.model, loaded.chain, grid, last_block, workers);
+  }
+  TIDELINE_TRY(const Tiling tiling, std::move(found));
   printed = tiling_json(grid, tiling, loaded);
   return PlanTiling{.rows = grid.rows,
                     .columns = grid.columns,
