@@ -95,8 +95,9 @@ class ControlPlane(contextlib.ExitStack):
             "--audit-policy-file=audit.json", "--audit-log-path=audit.log")
         self.wait_until_ready()
         common = "--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false"
-        self.start("kube-controller-manager", *common, f"--controllers={CONTROLLERS}", "--root-ca-file=tls.crt")
-        self.start("kube-scheduler", *common)
+        self.controllers = [
+            self.start("kube-controller-manager", *common, f"--controllers={CONTROLLERS}", "--root-ca-file=tls.crt"),
+            self.start("kube-scheduler", *common)]
 
     def write_credentials(self):
         run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "tls.key",
@@ -131,6 +132,10 @@ class ControlPlane(contextlib.ExitStack):
         finally:
             self.api_server.start()
             self.wait_until_ready()
+            # Their watches have backed off, so they could miss new objects for minutes.
+            for controller in self.controllers:
+                controller.stop(signal.SIGKILL)
+                controller.start()
 
     def kubectl(self, *arguments, **options):
         return run(PROGRAMS / "kubectl", *arguments, env=self.environment, **options).stdout
