@@ -64,7 +64,7 @@ TileGrid exact_grid_for(std::size_t nodes) {
 }
 
 // At least a tile for each node, as square as can be.
-TileGrid grid_for(std::size_t nodes) {
+TileGrid covering_grid_for(std::size_t nodes) {
   TileGrid grid;
   while (std::size_t{grid.rows} * grid.columns < nodes) ++(grid.columns <= grid.rows ? grid.columns : grid.rows);
   return grid;
@@ -160,7 +160,7 @@ Result<PlanTiling> tiling_by(const TilesArguments& arguments, const std::optiona
   auto found = best_tiling(loaded.model, loaded.chain, grid, last_block, workers);
   if (!given && (!found || grid.columns > kTileGridMax)) {
     // The last block's output may have fewer columns than there are nodes.
-    grid = grid_for(workers);
+    grid = covering_grid_for(workers);
     found = best_tiling(loaded.model, loaded.chain, grid, last_block, workers);
   }
   TIDELINE_TRY(const Tiling tiling, std::move(found));
