@@ -84,14 +84,14 @@ class Help(Case):
                     self.assertEqual(*(re.findall(r"^  tideline (?:.*\\\n)*.*", text, re.M) for text in (brief, full)))
 
     def test_examples_can_be_pasted_into_a_shell(self):
-        examples = re.findall(r"^  tideline (?:.*\\\n)*.*", self.tideline("manual --markdown").stdout, re.M)
+        examples = re.findall(r"^ {2,4}tideline (?:.*\\\n)*.*", self.tideline("manual --markdown").stdout, re.M)
         self.assertGreater(len(examples), 100)
         checked = subprocess.run(["bash", "-n"], input="\n".join(examples), text=True, capture_output=True, check=False)
         self.assertEqual(checked.stderr, "")
         self.assertEqual([line for line in examples if re.search(r"\S  +[^ #]", line)], [], "a remark needs '#'")
 
     def test_only_help_all_has_details(self):
-        for command, detail in (("compress", "    bias-correction: "), ("serve", "(not with ")):
+        for command, detail in (("compress", "    bias-correction: "), ("serve", "(not with "), ("plan", " --pareto latency,")):
             self.assertNotIn(detail, self.tideline(f"{command} --help").stdout)
             self.assertIn(detail, self.tideline(f"{command} --help-all").stdout)
 
@@ -102,6 +102,12 @@ class Help(Case):
             self.assertEqual(wrapped.split(), self.tideline(arguments).stdout.split())
             breakable = [line for line in wrapped.splitlines() if " tideline " not in line and " " in line.strip()]
             self.assertEqual([line for line in breakable if len(line) > 80], [])
+
+    def test_help_keeps_each_example_on_one_line(self):
+        with mock.patch.dict(os.environ, COLUMNS="60"):
+            wrapped = self.tideline("plan --help-all").stdout
+        self.assertEqual(wrapped.partition("Examples:\n")[2], self.tideline("plan --help-all").stdout.partition("Examples:\n")[2])
+        self.assertIn(" --objective accuracy --limit latency=10ms\n", wrapped)
 
     def test_both_names_of_an_option_are_one_option(self):
         manual = self.tideline("manual").stdout.replace("\\-", "-")

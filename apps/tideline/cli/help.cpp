@@ -98,7 +98,8 @@ std::string wrap_help(std::string_view text, std::size_t width) {
   std::string wrapped;
   for (std::string& line : help_paragraphs(text)) {
     const std::size_t gap = line.rfind("  ", width * 2 / 3), indent = gap == std::string::npos ? 0 : gap + 2;
-    const bool is_example = line.find_first_not_of(' ') == 2 && line.find(" tideline ") < line.find("  ", 2);
+    const std::size_t start = line.find_first_not_of(' ');
+    const bool is_example = (start == 2 || start == 4) && line.find(" tideline ") < line.find("  ", start);
     while (!is_example && line.size() > width) {
       std::size_t end = line.rfind(' ', width);
       if (end == std::string::npos || end <= indent) end = line.find(' ', width);
