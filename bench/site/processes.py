@@ -12,6 +12,7 @@ from pathlib import Path
 
 import yaml
 from cameras import Cameras, Scene, camera_url
+from cpu_wait import CpuWait
 from harness import Child, tideline, wait_for
 from link import Capacity, Lane, relay
 from setting import (CAMERA_HZ, DEADLINE_S, DOWNLINK_KBIT, ONE_THREAD, PORT, RTT_S, SERVER_IP, SERVER_WORKERS, Json, Options,
@@ -83,6 +84,13 @@ class Run(Processes):
         self.cameras = self.enter_context(Cameras(scene, options.cameras, self.zero))
         background(self.cameras.serve_forever)
         self.callback(self.cameras.shutdown)
+        self.cpu_wait = CpuWait()
+        self.callback(self.cpu_wait.stop)
+
+    def start(self, name: str, *words: object, ready: str = "") -> None:
+        super().start(name, *words, ready=ready)
+        if name in ("server", "gateway"):
+            self.cpu_wait.add(self.processes[name].pid)
 
     def add_event(self, event: Json) -> None:
         camera = int(event["task"].removeprefix("camera"))

@@ -1,10 +1,8 @@
 """The scores and the timeline of a run; trial.py explains them."""
 import bisect
 import collections
-import contextlib
 import os
 from collections.abc import Sequence
-from pathlib import Path
 
 import numpy as np
 from judge import agreement
@@ -27,15 +25,6 @@ def has_full_rate(run: Run, begin: int) -> bool:
 def carried(run: Run, begin: int, end: int) -> Sequence[tuple[float, int, float]]:
     packets = run.uplink.carried
     return packets[bisect.bisect(packets, (begin,)):bisect.bisect(packets, (end,))]
-
-
-def cpu_wait(run: Run) -> float:
-    total, family = np.zeros(3), [str(run.processes[name].pid) for name in ("server", "gateway")]
-    for thread in (thread for pid in family for thread in Path(f"/proc/{pid}/task").glob("*")):
-        with contextlib.suppress(OSError):
-            total += np.loadtxt(thread / "schedstat")
-            family += (thread / "children").read_text().split()
-    return round(float(total[1] / max(1, total[0])), 2)
 
 
 def write_timeline(run: Run, seconds: int) -> None:
@@ -72,5 +61,5 @@ def score_of(run: Run, seconds: int) -> Json:
             "median_ms": round(1e3 * np.median([result.latency_s for _, result in judged] or [0])),
             "variants": collections.Counter(result.variant for _, result in judged),
             "new_plans": sum("new plan" in line and float(line.split()[0]) >= 0 for line in run.log),
-            "seconds": seconds, "load": round(os.getloadavg()[0], 1), "cpu_wait": (wait := cpu_wait(run)),
+            "seconds": seconds, "load": round(os.getloadavg()[0], 1), "cpu_wait": (wait := round(run.cpu_wait.stop(), 2)),
             "is_valid": wait <= 1}
