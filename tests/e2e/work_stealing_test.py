@@ -5,7 +5,6 @@ import signal
 import unittest
 
 from harness import Case, frozen_costs, own_loopback_address, write_json
-from onnx import helper
 
 CAMERAS = ["cam1", "cam2", "cam3"]
 NODES = [*CAMERAS, "gateway"]
@@ -58,18 +57,14 @@ class WorkStealing(Case):
         every, _ = self.tiles("--sources cam1,cam2,cam3 -n 10")
         self.assertEqual([source["frames"] for source in every["sources"]], [10, 10, 10])
 
-    def test_the_default_grid_has_one_tile_for_each_node_if_it_fits(self):
+    def test_a_default_grid_that_divides_unevenly_gets_a_note(self):
         self.start_nodes()
-        layers = [helper.make_node("MaxPool", ["x"], ["small"], kernel_shape=[2, 2], strides=[2, 2]),
-                  helper.make_node("Relu", ["small"], ["y"])]
-        x, y = (helper.make_tensor_value_info(name, 1, [1, 1, side, side]) for name, side in (("x", 4), ("y", 2)))
-        model = helper.make_model(helper.make_graph(layers, "narrow", [x], [y]), opset_imports=[helper.make_opsetid("", 13)],
-                                  ir_version=8)
-        (self.folder / "narrow.onnx").write_bytes(model.SerializeToString())
-        for name, count, grid in (("lenet5", 2, "1x2"), ("lenet5", 3, "1x3"), ("lenet5", 4, "2x2"), ("narrow", 3, "2x2")):
+        for count, words, grid, is_noted in ((2, "", "1x2", False), (3, "", "2x2", True), (4, "", "2x2", False),
+                                             (3, "--grid 2x2", "2x2", False), (3, "--grid 1x3", "1x3", False)):
             nodes = ",".join(NODES[-count:])
-            run = self.tideline(f"tiles {name}.onnx --cluster site.yaml --nodes {nodes} -n 1 --verify -o json").json()
-            self.assertEqual((run["grid"], run["bit_identical"]), (grid, True))
+            done = self.tideline(f"tiles lenet5.onnx --cluster site.yaml --nodes {nodes} {words} -n 1 --verify -o json")
+            self.assertEqual((done.json()["grid"], done.json()["bit_identical"]), (grid, True))
+            self.assertEqual("4 tiles do not divide evenly among 3 nodes" in done.stderr, is_noted, done.stderr)
 
     def test_options_that_cannot_work_are_refused(self):
         plain = "tiles lenet5.onnx --cluster site.yaml"

@@ -280,7 +280,7 @@ void add_plan_command(CLI::App& app, Context& context) {
       "Examples:\n"
       "  tideline plan det.onnx --input street.mp4 --bandwidth 1Mbit/s --slowdown 8 --max-loss 3%\n"
       "  tideline plan det.onnx --config ocr.yaml --input photo.jpg --cluster home.yaml --plan-out det.plan.json\n"
-      "  tideline plan det.onnx --profile camera=pi.profile.json --profile server=xeon.profile.json --cluster home.yaml\n"
+      "  tideline plan model.onnx --profile camera=pi.profile.json --profile server=xeon.profile.json --cluster home.yaml\n"
       "  tideline plan --profile det.profile.json --cluster home.yaml --report plan.html\n"
       "  tideline plan --table examples/tables/alexnet.json\n"
       "  tideline plan --table examples/tables/site.json --objective energy --limit latency=200ms\n"
@@ -289,7 +289,8 @@ void add_plan_command(CLI::App& app, Context& context) {
       "    tideline plan --profile det.profile.json --cluster home.yaml --out figures  # site.svg, bars.svg\n"
       "    tideline plan --profile det.profile.json --cluster home.yaml --tolerance 0.01 --plan-out det.plan.json\n"
       "    tideline plan --profile det.profile.json --cluster home.yaml --compare mine.plan.json\n"
-      "    tideline plan branchy.onnx --config branchy.yaml --cluster home.yaml --objective accuracy --limit latency=10ms");
+      "    tideline plan exits.onnx --config exits.yaml --input photo.jpg --cluster home.yaml --objective accuracy --limit "
+      "latency=10ms");
   add_trust_option(*command, context);
   on_run(*command, context, [&context, options, command, privately]() -> Status {
     TIDELINE_CHECK_OK(check_private_flags(*command, *options, {"--public-out", "--weights-out"}));

@@ -55,16 +55,8 @@ Result<std::optional<TileGrid>> grid_of(const TilesArguments& arguments) {
                                                         kTileGridMax, printable(arguments.grid))};
 }
 
-// One tile for each node, as square as possible. With a tile more, one node would compute two while the others wait.
-TileGrid exact_grid_for(std::size_t nodes) {
-  std::size_t rows = 1;
-  for (std::size_t divisor = 2; divisor * divisor <= nodes; ++divisor)
-    if (nodes % divisor == 0) rows = divisor;
-  return {static_cast<std::uint32_t>(rows), static_cast<std::uint32_t>(nodes / rows)};
-}
-
 // At least a tile for each node, as square as can be.
-TileGrid covering_grid_for(std::size_t nodes) {
+TileGrid grid_for(std::size_t nodes) {
   TileGrid grid;
   while (std::size_t{grid.rows} * grid.columns < nodes) ++(grid.columns <= grid.rows ? grid.columns : grid.rows);
   return grid;
@@ -156,20 +148,22 @@ Result<PlanTiling> tiling_by(const TilesArguments& arguments, const std::optiona
   }
   if (arguments.strips) return PlanTiling{.kind = PlanTiling::Kind::kStrips, .last_block = last_block, .nodes = arguments.nodes};
   const std::size_t workers = arguments.nodes.empty() ? cluster.nodes.size() : arguments.nodes.size();
-  TileGrid grid = given.value_or(exact_grid_for(workers));
-  auto found = best_tiling(loaded.model, loaded.chain, grid, last_block, workers);
-  if (!given && (!found || grid.columns > kTileGridMax)) {
-    // The last block's output may have fewer columns than there are nodes.
-    grid = covering_grid_for(workers);
-    found = best_tiling(loaded.model, loaded.chain, grid, last_block, workers);
-  }
-  TIDELINE_TRY(const Tiling tiling, std::move(found));
+  const TileGrid grid = given.value_or(grid_for(workers));
+  TIDELINE_TRY(const Tiling tiling, best_tiling(loaded.model, loaded.chain, grid, last_block, workers));
   printed = tiling_json(grid, tiling, loaded);
   return PlanTiling{.rows = grid.rows,
                     .columns = grid.columns,
                     .reuse = arguments.reuse == "yes",
                     .last_block = tiling.last_block,
                     .nodes = arguments.nodes};
+}
+
+// Larger tiles can exceed a node's memory or be too narrow for reuse, so a grid that divides evenly is only suggested.
+std::string uneven_tiles_note(const PlanTiling& tiling, std::size_t nodes) {
+  const std::size_t tiles = std::size_t{tiling.rows} * tiling.columns;
+  if (tiling.kind != PlanTiling::Kind::kTiles || tiles % nodes == 0) return "";
+  return fmt::format("{} tiles do not divide evenly among {} nodes; a --grid with {} tiles can be faster, but needs more memory",
+                     tiles, nodes, nodes);
 }
 
 Status run_on_nodes(Context& context, TilesArguments arguments, const std::optional<TileGrid>& grid) {
@@ -190,6 +184,8 @@ Status run_on_nodes(Context& context, TilesArguments arguments, const std::optio
   settings.warmup = arguments.strips ? 2 : 1;
   json printed;
   TIDELINE_TRY(PlanTiling tiling, tiling_by(arguments, grid, loaded, cluster, printed));
+  if (!grid && !has_sources)
+    print_note(context, uneven_tiles_note(tiling, arguments.nodes.empty() ? cluster.nodes.size() : arguments.nodes.size()));
   if (has_sources) return run_tile_sources(context, arguments.shared, settings, *session.task, tiling, std::move(printed));
   session.task->chosen.plan = make_tiled_plan(std::move(tiling), cluster, loaded.chain.model_sha256, shape_of(loaded.chain));
   TilesReport figures;
@@ -304,7 +300,8 @@ void add_tiles_command(CLI::App& app, Context& context) {
       .add_option("--cluster", arguments->run.cluster,
                   "Run the tiles on this cluster's nodes (default: only show the cost of each grid)")
       ->type_name("FILE");
-  command.add_option("--grid", arguments->grid, "Rows and columns of tiles (default: one tile per node)")
+  command
+      .add_option("--grid", arguments->grid, "Rows and columns of tiles (default: near square, with at least one tile per node)")
       ->type_name("ROWSxCOLUMNS");
   command.add_flag("--strips", arguments->strips,
                    "Split every layer into one strip per node instead; nodes exchange border rows and compute nothing twice");
