@@ -83,7 +83,8 @@ BENCHMARKS = {
                        "Mean latency in ms (late requests of 130); one run, four faults at a time. The ratio is the mean of both "
                        "commands over the client."),
     "camera": Benchmark([f"{CAMERA} {DETECTOR}", CAMERA, f"{CAMERA} --node-reads", f"{CAMERA} --size 640x360 --fps 25"],
-                        "Medians of up to three alternating rounds of 6 s. YOLOX-nano takes 416 x 416 pixels."),
+                        "Medians of up to three alternating rounds of 6 s; a ratio is the median of the rounds' ratios. "
+                        "YOLOX-nano takes 416 x 416 pixels."),
     "cores": Benchmark([f"{CORES} --rows lone predicted"],
                        "Medians of 11 turns with their quartiles, and of five predictions with their range."),
     "cores-camera": Benchmark([f"{CORES} --rows camera"], "One run of 10 s."),
