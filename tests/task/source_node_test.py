@@ -40,7 +40,7 @@ class SourceNode(Case):
                                     ({"gw1": "127.0.0.1:1"}, "", "gw1"), ({"gw3": "127.0.0.1:3"}, "", "gw1"),
                                     ({"gw2": f"{ELSEWHERE}:2"}, "", "gw1"), ({"links": to_helper}, "", "gw1"),
                                     ({"links": chain}, "", "gw1"), ({"result_to": "gw1"}, "", "gw1"), ({}, "--cuts a,a,a", "gw1"),
-                                    ({}, "--compare m.plan", "gw1"),
+                                    ({}, "--compare m.plan", "gw1"), ({}, "--result-to gw1", "gw1"),
                                     ({}, "--keep-on-source 1", "gw1"), ({}, "--config noisy.yaml", "gw1"),
                                     ({}, "--keep-on-source 1 --source gw2", "gw2")):
             with self.subTest(keys=keys, flags=flags):

@@ -31,9 +31,12 @@ Features features_of(const TaskSpec& spec) {
 
 SourceQuery source_query_of(const TaskSpec& spec) {
   const bool keeps_input = spec.is_private || spec.keeps_blocks() || features_of(spec).has(Feature::kLeakageLimit);
+  const std::string& place = spec.choice.result_to;
+  // These select nodes that may be out of reach from another gateway. Several cuts count the file's nodes from the first one.
+  const bool selects_nodes =
+      spec.entry == kAtTiles || spec.choice.cuts.size() > 1 || (!place.empty() && ResultTo{place}.is_node());
   return {.name = spec.source,
-          // Several cuts count the file's nodes from the first one.
-          .keeps_first_node = keeps_input || spec.has_own_sources || spec.choice.cuts.size() > 1,
+          .keeps_first_node = keeps_input || selects_nodes,
           .plan = spec.choice.plan.empty() && !spec.choice.compare.empty() ? spec.choice.compare.front() : spec.choice.plan,
           .model = spec.inputs.model.model,
           .config = spec.inputs.model.config};

@@ -78,6 +78,13 @@ TEST(TaskOptions, MessagesUseTheSpellingOfTheEntryPoint) {
   EXPECT_THAT(respelled(message, kAtFleet), HasSubstr("`codec`, `zones`"));
 }
 
+TEST(TaskOptions, CommandsThatSelectNodesStartAtTheFirstNodeOnEveryHost) {
+  EXPECT_TRUE(source_query_of(spec_with(kAtRun, {{"--result-to", "gw1"}})).keeps_first_node);
+  EXPECT_FALSE(source_query_of(spec_with(kAtRun, {{"--result-to", "nowhere"}})).keeps_first_node);
+  EXPECT_TRUE(source_query_of(spec_with(kAtTiles, {})).keeps_first_node);
+  EXPECT_FALSE(source_query_of(spec_with(kAtRun, {})).keeps_first_node);
+}
+
 TEST(TaskRules, AllErrorsAreReportedTogether) {
   const Status checked =
       check_task(spec_with(kAtLibrary, {{"timeout", "soon"}, {"then_scor", "1"}, {"adapt", "true"}, {"tiles", "2x2"}}, ""));
