@@ -60,11 +60,12 @@ class WorkStealing(Case):
     def test_a_default_grid_that_divides_unevenly_gets_a_note(self):
         self.start_nodes()
         for count, words, grid, is_noted in ((2, "", "1x2", False), (3, "", "2x2", True), (4, "", "2x2", False),
-                                             (3, "--grid 2x2", "2x2", False), (3, "--grid 1x3", "1x3", False)):
+                                             (3, "--grid 2x2", "2x2", False), (3, "--grid 1x3", "1x3", False),
+                                             (3, "--reuse yes", "2x2", False)):
             nodes = ",".join(NODES[-count:])
             done = self.tideline(f"tiles lenet5.onnx --cluster site.yaml --nodes {nodes} {words} -n 1 --verify -o json")
             self.assertEqual((done.json()["grid"], done.json()["bit_identical"]), (grid, True))
-            self.assertEqual("4 tiles do not divide evenly among 3 nodes" in done.stderr, is_noted, done.stderr)
+            self.assertEqual("4 tiles do not divide evenly among 3 nodes; --grid 1x3 " in done.stderr, is_noted, done.stderr)
 
     def test_options_that_cannot_work_are_refused(self):
         plain = "tiles lenet5.onnx --cluster site.yaml"

@@ -158,12 +158,13 @@ Result<PlanTiling> tiling_by(const TilesArguments& arguments, const std::optiona
                     .nodes = arguments.nodes};
 }
 
-// Larger tiles can exceed a node's memory or be too narrow for reuse, so a grid that divides evenly is only suggested.
-std::string uneven_tiles_note(const PlanTiling& tiling, std::size_t nodes) {
+// Larger tiles can exceed a node's memory, so a grid that divides evenly is only suggested. Reuse needs several tiles per node.
+std::string uneven_tiles_note(const PlanTiling& tiling, const Cluster& cluster) {
   const std::size_t tiles = std::size_t{tiling.rows} * tiling.columns;
-  if (tiling.kind != PlanTiling::Kind::kTiles || tiles % nodes == 0) return "";
-  return fmt::format("{} tiles do not divide evenly among {} nodes; a --grid with {} tiles can be faster, but needs more memory",
-                     tiles, nodes, nodes);
+  const std::size_t nodes = tiling.nodes.empty() ? cluster.nodes.size() : tiling.nodes.size();
+  if (tiling.kind != PlanTiling::Kind::kTiles || tiling.reuse || tiles % nodes == 0) return "";
+  return fmt::format("{} tiles do not divide evenly among {} nodes; --grid 1x{} can be faster, but needs more memory", tiles,
+                     nodes, nodes);
 }
 
 Status run_on_nodes(Context& context, TilesArguments arguments, const std::optional<TileGrid>& grid) {
@@ -184,14 +185,14 @@ Status run_on_nodes(Context& context, TilesArguments arguments, const std::optio
   settings.warmup = arguments.strips ? 2 : 1;
   json printed;
   TIDELINE_TRY(PlanTiling tiling, tiling_by(arguments, grid, loaded, cluster, printed));
-  if (!grid && !has_sources)
-    print_note(context, uneven_tiles_note(tiling, arguments.nodes.empty() ? cluster.nodes.size() : arguments.nodes.size()));
   if (has_sources) return run_tile_sources(context, arguments.shared, settings, *session.task, tiling, std::move(printed));
+  const std::string advice = grid ? "" : uneven_tiles_note(tiling, cluster);
   session.task->chosen.plan = make_tiled_plan(std::move(tiling), cluster, loaded.chain.model_sha256, shape_of(loaded.chain));
   TilesReport figures;
   settings.observe = [&figures](const InferResponse& response) { figures.add(response); };
   TIDELINE_TRY(const RunReport report, session.measure({.nodes = cluster}));
   print_run_notes(context, report);
+  print_note(context, advice);
   context.exit_code = exit_code_after(report);
   if (figures.is_empty())
     print_note(context, "the gates of model.yaml returned every result, so no tile was computed");
