@@ -36,11 +36,15 @@ class SourceNode(Case):
         write_json(self.folder / "noisy.yaml", {"noise": {"after": "a", "mechanism": "laplace", "epsilon": 1, "clip": 1}})
         to_helper = [{"from": "gw1", "to": "gw2", "bandwidth": "100Mbit/s", "rtt": "2ms"}]
         chain = [*to_helper, to_helper[0] | {"from": "gw2", "to": "server"}]
+        to_gw3 = [to_helper[0] | {"from": a, "to": b} for a, b in (("gw1", "gw3"), ("gw1", "server"), ("gw2", "server"))]
         for keys, flags, source in (({}, "", "gw2"), ({"source": "gw1"}, "", "gw1"), ({"source": "gw1"}, "--source gw3", "gw3"),
                                     ({"gw1": "127.0.0.1:1"}, "", "gw1"), ({"gw3": "127.0.0.1:3"}, "", "gw1"),
                                     ({"gw2": f"{ELSEWHERE}:2"}, "", "gw1"), ({"links": to_helper}, "", "gw1"),
                                     ({"links": chain}, "", "gw1"), ({"result_to": "gw1"}, "", "gw1"), ({}, "--cuts a,a,a", "gw1"),
                                     ({}, "--compare m.plan", "gw1"), ({}, "--result-to gw1", "gw1"),
+                                    ({}, "--result-to server", "gw2"), ({"result_to": "gw1"}, "--result-to source", "gw2"),
+                                    ({"links": to_gw3}, "--result-to gw3", "gw1"),
+                                    ({"links": to_gw3, "result_to": "gw3"}, "", "gw1"), ({"links": to_gw3}, "", "gw2"),
                                     ({}, "--keep-on-source 1", "gw1"), ({}, "--config noisy.yaml", "gw1"),
                                     ({}, "--keep-on-source 1 --source gw2", "gw2")):
             with self.subTest(keys=keys, flags=flags):

@@ -14,6 +14,7 @@
 #include "models/load/config_lookup.h"
 #include "planning/choose/saved_plan.h"
 #include "planning/cluster/routes.h"
+#include "planning/plan/plan.h"
 
 namespace tideline {
 namespace {
@@ -46,6 +47,14 @@ std::optional<std::size_t> gateway_on_this_host(const Cluster& cluster) {
   return own.front();
 }
 
+// Whether results can go to `place` if requests start at `gateway` instead of the first node.
+bool can_deliver(Cluster cluster, std::size_t gateway, const std::string& place) {
+  const std::size_t destination = node_index(cluster, place);
+  if (!ResultTo{place}.is_node() || destination >= cluster.nodes.size()) return true;
+  cluster.source = static_cast<NodeId>(gateway);
+  return destination != 0 && reached_from_source(cluster)[destination];
+}
+
 SourcedCluster starting_at(Cluster cluster, std::size_t node, std::string_view why) {
   cluster.source = static_cast<NodeId>(node);
   std::string note = fmt::format("requests start at '{}'{}", cluster.nodes[node].name, why);
@@ -71,7 +80,8 @@ Result<SourcedCluster> choose_source(ClusterFile file, const SourceQuery& query)
   const auto stated = static_cast<std::size_t>(cluster.source);
   if (file.sets_source || is_own_host(cluster.nodes.front().host)) return starting_at(std::move(cluster), stated, "");
   const std::optional<std::size_t> own = gateway_on_this_host(cluster);
-  if (own && !query.keeps_first_node && cluster.result_to != cluster.nodes.front().name && !may_have_noise(query) &&
+  const std::string& destination = query.result_to.empty() ? cluster.result_to : query.result_to;
+  if (own && !query.keeps_first_node && can_deliver(cluster, *own, destination) && !may_have_noise(query) &&
       (query.plan.empty() || plan_starts_at(query.plan, cluster.nodes[*own].name)))
     return starting_at(std::move(cluster), *own, ", the node on this host");
   if (!own && count_gateways(cluster) == 1) return starting_at(std::move(cluster), stated, "");

@@ -13,7 +13,8 @@ namespace tideline {
 
 struct SourceQuery {
   std::string name = {};          // of --source
-  bool keeps_first_node = false;  // a privacy setting trusts that node, or the addresses are not in use
+  bool keeps_first_node = false;  // a privacy setting trusts that node, or the options count nodes from it
+  std::string result_to = {};     // of --result-to; empty: the file's
   std::string plan = {};          // a plan file
   // Their noise is a privacy setting too.
   std::string model = {};

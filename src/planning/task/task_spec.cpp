@@ -31,12 +31,11 @@ Features features_of(const TaskSpec& spec) {
 
 SourceQuery source_query_of(const TaskSpec& spec) {
   const bool keeps_input = spec.is_private || spec.keeps_blocks() || features_of(spec).has(Feature::kLeakageLimit);
-  const std::string& place = spec.choice.result_to;
-  // These select nodes that may be out of reach from another gateway. Several cuts count the file's nodes from the first one.
-  const bool selects_nodes =
-      spec.entry == kAtTiles || spec.choice.cuts.size() > 1 || (!place.empty() && ResultTo{place}.is_node());
+  // Tiles and several cuts count the file's nodes from the first one.
+  const bool counts_nodes = spec.entry == kAtTiles || spec.choice.cuts.size() > 1;
   return {.name = spec.source,
-          .keeps_first_node = keeps_input || selects_nodes,
+          .keeps_first_node = keeps_input || counts_nodes,
+          .result_to = spec.choice.result_to,
           .plan = spec.choice.plan.empty() && !spec.choice.compare.empty() ? spec.choice.compare.front() : spec.choice.plan,
           .model = spec.inputs.model.model,
           .config = spec.inputs.model.config};

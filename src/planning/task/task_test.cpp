@@ -78,9 +78,7 @@ TEST(TaskOptions, MessagesUseTheSpellingOfTheEntryPoint) {
   EXPECT_THAT(respelled(message, kAtFleet), HasSubstr("`codec`, `zones`"));
 }
 
-TEST(TaskOptions, CommandsThatSelectNodesStartAtTheFirstNodeOnEveryHost) {
-  EXPECT_TRUE(source_query_of(spec_with(kAtRun, {{"--result-to", "gw1"}})).keeps_first_node);
-  EXPECT_FALSE(source_query_of(spec_with(kAtRun, {{"--result-to", "nowhere"}})).keeps_first_node);
+TEST(TaskOptions, TilesStartAtTheFirstNodeOnEveryHost) {
   EXPECT_TRUE(source_query_of(spec_with(kAtTiles, {})).keeps_first_node);
   EXPECT_FALSE(source_query_of(spec_with(kAtRun, {})).keeps_first_node);
 }
