@@ -40,8 +40,9 @@ class SourceNode(Case):
         for keys, flags, source in (({}, "", "gw2"), ({"source": "gw1"}, "", "gw1"), ({"source": "gw1"}, "--source gw3", "gw3"),
                                     ({"gw1": "127.0.0.1:1"}, "", "gw1"), ({"gw3": "127.0.0.1:3"}, "", "gw1"),
                                     ({"gw2": f"{ELSEWHERE}:2"}, "", "gw1"), ({"links": to_helper}, "", "gw1"),
-                                    ({"links": chain}, "", "gw1"), ({"result_to": "gw1"}, "", "gw1"), ({}, "--cuts a,a,a", "gw1"),
-                                    ({}, "--compare m.plan", "gw1"), ({}, "--result-to gw1", "gw1"),
+                                    ({"links": chain}, "", "gw1"), ({"result_to": "gw1"}, "", "gw1"), ({}, "--cuts a", "gw1"),
+                                    ({}, "--compare m.plan", "gw1"), ({}, "--load gw1=0.9", "gw1"),
+                                    ({}, "--result-to gw1", "gw1"),
                                     ({}, "--result-to server", "gw2"), ({"result_to": "gw1"}, "--result-to source", "gw2"),
                                     ({"links": to_gw3}, "--result-to gw3", "gw1"),
                                     ({"links": to_gw3, "result_to": "gw3"}, "", "gw1"), ({"links": to_gw3}, "", "gw2"),
@@ -67,6 +68,19 @@ class SourceNode(Case):
             self.plan(f"--source {name} --cuts a --plan-out m.plan")
             parts = json.loads((self.folder / "m.plan").read_text())["segments"]
             self.assertEqual([part["node"] for part in parts], [name, "server"])
+
+    def test_a_cut_without_a_source_counts_from_the_first_node(self):
+        pairs = ("gw1", "server"), ("gw2", "server"), ("server", "gw1")
+        self.write_cluster(links=[{"from": a, "to": b, "bandwidth": "100Mbit/s", "rtt": "2ms"} for a, b in pairs])
+        done = self.plan("--cuts a")
+        self.assertIn("from gw1 to server", done.stdout)
+        self.assertIn("add --source gw2 to start on this host", done.stderr)
+
+    def test_a_sweep_varies_the_first_gateway_on_every_host(self):
+        self.write_cluster()
+        done = self.tideline("sweep m.onnx --cluster all.yaml --measure-here --profile-time 0.02s --points 2 "
+                             "--vary node:gw1:slowdown=1..20")
+        self.assertIn("everything on gw1", done.stdout)
 
     def test_a_wrong_source_is_refused_at_the_start(self):
         self.write_cluster(gw1="127.0.0.1:1", gw3="127.0.0.1:3")

@@ -384,7 +384,7 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
   if (has({"devices", "ops", "segments", "blocks", "servers"})) return std::optional<Validated>();
   if (has({"nodes", "links"})) {
     TIDELINE_TRY(const Cluster cluster, parse_cluster(text, path));
-    TIDELINE_TRY(const SourcedCluster sourced, choose_source({cluster, has({"source"})}, {}));
+    TIDELINE_TRY(const SourcedCluster sourced, choose_source({cluster, has({"source"})}, {.leaves_all_to_planner = true}));
     TIDELINE_TRY(Validated result, validated(sourced.cluster));
     note_rest(text, path, result);
     return std::optional(std::move(result));

@@ -205,9 +205,7 @@ Result<Nanos> parse_nanos(const std::string& text) {
 }  // namespace
 
 Status run_group(Context& context, const TogetherArguments& arguments) {
-  const SourceQuery source{
-      .name = arguments.task.source, .plan = arguments.plan, .model = arguments.model, .config = arguments.config};
-  TIDELINE_TRY(const Cluster cluster, open_cluster(context, arguments.cluster, source));
+  TIDELINE_TRY(const Cluster cluster, open_cluster(context, arguments.cluster, {.name = arguments.task.source}));
   TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
   TIDELINE_CHECK_OK(check_group_outputs(cluster, arguments.task.events));
   TIDELINE_TRY(const Nanos timeout, parse_nanos(arguments.timeout));

@@ -80,7 +80,7 @@ std::vector<double> factors_of(const std::string& text) {
 }
 
 Result<Cluster> cluster_of(const Context& context, const SweepOptions& options) {
-  if (!options.cluster.empty()) return open_cluster(context, options.cluster, source_query_of(options));
+  if (!options.cluster.empty()) return open_cluster(context, options.cluster, {.name = options.source});
   Cluster cluster;
   for (const auto& [name, slowdown] : kPaperDevices)
     cluster.nodes.push_back({.name = name, .threads = options.inputs.model.threads, .slowdown = slowdown});

@@ -50,8 +50,7 @@ Result<SourcePolicy> sample_policy_of(const std::string& keep_on_source, const C
 
 Status profile_nodes(Context& context, const ProfileNodesArguments& arguments) {
   // Here the source matters only to a privacy setting.
-  TIDELINE_TRY(const SourcedCluster sourced,
-               read_with_source(arguments.cluster, {.name = arguments.source, .keeps_first_node = true}));
+  TIDELINE_TRY(const SourcedCluster sourced, read_with_source(arguments.cluster, {.name = arguments.source}));
   const Cluster& cluster = sourced.cluster;
   if (!arguments.keep_on_source.empty()) print_note(context, sourced.note);
   TIDELINE_TRY(const std::vector<std::size_t> nodes, nodes_of(cluster, arguments.nodes));

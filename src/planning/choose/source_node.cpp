@@ -81,12 +81,16 @@ Result<SourcedCluster> choose_source(ClusterFile file, const SourceQuery& query)
   if (file.sets_source || is_own_host(cluster.nodes.front().host)) return starting_at(std::move(cluster), stated, "");
   const std::optional<std::size_t> own = gateway_on_this_host(cluster);
   const std::string& destination = query.result_to.empty() ? cluster.result_to : query.result_to;
-  if (own && !query.keeps_first_node && can_deliver(cluster, *own, destination) && !may_have_noise(query) &&
+  if (own && query.leaves_all_to_planner && can_deliver(cluster, *own, destination) && !may_have_noise(query) &&
       (query.plan.empty() || plan_starts_at(query.plan, cluster.nodes[*own].name)))
     return starting_at(std::move(cluster), *own, ", the node on this host");
   if (!own && count_gateways(cluster) == 1) return starting_at(std::move(cluster), stated, "");
-  SourcedCluster first = starting_at(std::move(cluster), stated,
-                                     ", the file's first node, whose address is not this host's; --source chooses another");
+  const std::string why = own ? fmt::format(
+                                    ", the file's first node, because of this command's settings; add --source {} to "
+                                    "start on this host",
+                                    cluster.nodes[*own].name)
+                              : ", the file's first node, whose address is not this host's; --source chooses another";
+  SourcedCluster first = starting_at(std::move(cluster), stated, why);
   first.is_doubtful = true;
   return first;
 }

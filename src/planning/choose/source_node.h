@@ -12,10 +12,11 @@
 namespace tideline {
 
 struct SourceQuery {
-  std::string name = {};          // of --source
-  bool keeps_first_node = false;  // a privacy setting trusts that node, or the options count nodes from it
-  std::string result_to = {};     // of --result-to; empty: the file's
-  std::string plan = {};          // a plan file
+  std::string name = {};  // of --source
+  // This host's gateway may replace the first node only if the planner decides all: nothing counts, varies or trusts nodes.
+  bool leaves_all_to_planner = false;
+  std::string result_to = {};  // of --result-to; empty: the file's
+  std::string plan = {};       // a plan file
   // Their noise is a privacy setting too.
   std::string model = {};
   std::string config = {};

@@ -31,10 +31,10 @@ Features features_of(const TaskSpec& spec) {
 
 SourceQuery source_query_of(const TaskSpec& spec) {
   const bool keeps_input = spec.is_private || spec.keeps_blocks() || features_of(spec).has(Feature::kLeakageLimit);
-  // Tiles and several cuts count the file's nodes from the first one.
-  const bool counts_nodes = spec.entry == kAtTiles || spec.choice.cuts.size() > 1;
+  const bool places_by_hand =
+      spec.entry == kAtTiles || !spec.choice.cuts.empty() || !spec.then.cuts.empty() || spec.choice.codecs.size() > 1;
   return {.name = spec.source,
-          .keeps_first_node = keeps_input || counts_nodes,
+          .leaves_all_to_planner = !keeps_input && !places_by_hand,
           .result_to = spec.choice.result_to,
           .plan = spec.choice.plan.empty() && !spec.choice.compare.empty() ? spec.choice.compare.front() : spec.choice.plan,
           .model = spec.inputs.model.model,

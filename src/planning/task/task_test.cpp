@@ -78,9 +78,11 @@ TEST(TaskOptions, MessagesUseTheSpellingOfTheEntryPoint) {
   EXPECT_THAT(respelled(message, kAtFleet), HasSubstr("`codec`, `zones`"));
 }
 
-TEST(TaskOptions, TilesStartAtTheFirstNodeOnEveryHost) {
-  EXPECT_TRUE(source_query_of(spec_with(kAtTiles, {})).keeps_first_node);
-  EXPECT_FALSE(source_query_of(spec_with(kAtRun, {})).keeps_first_node);
+TEST(TaskOptions, APlacementByHandKeepsTheFirstNodeAsSource) {
+  EXPECT_TRUE(source_query_of(spec_with(kAtRun, {{"--codec", "zstd"}, {"--then", "m.onnx"}})).leaves_all_to_planner);
+  EXPECT_FALSE(source_query_of(spec_with(kAtTiles, {})).leaves_all_to_planner);
+  for (const auto& [flag, value] : {std::pair{"--cuts", "a"}, {"--then-cuts", "a"}, {"--codec", "zstd,raw"}})
+    EXPECT_FALSE(source_query_of(spec_with(kAtRun, {{flag, value}})).leaves_all_to_planner) << flag;
 }
 
 TEST(TaskRules, AllErrorsAreReportedTogether) {
