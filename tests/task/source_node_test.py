@@ -32,32 +32,27 @@ class SourceNode(Case):
     def plan(self, flags="", **options):
         return self.tideline(f"plan m.onnx --cluster all.yaml --measure-here --profile-time 0.02s {flags}", **options)
 
-    def test_the_order_of_the_rules(self):
-        write_json(self.folder / "noisy.yaml", {"noise": {"after": "a", "mechanism": "laplace", "epsilon": 1, "clip": 1}})
-        to_helper = [{"from": "gw1", "to": "gw2", "bandwidth": "100Mbit/s", "rtt": "2ms"}]
-        chain = [*to_helper, to_helper[0] | {"from": "gw2", "to": "server"}]
-        to_gw3 = [to_helper[0] | {"from": a, "to": b} for a, b in (("gw1", "gw3"), ("gw1", "server"), ("gw2", "server"))]
-        for keys, flags, source in (({}, "", "gw2"), ({"source": "gw1"}, "", "gw1"), ({"source": "gw1"}, "--source gw3", "gw3"),
-                                    ({"gw1": "127.0.0.1:1"}, "", "gw1"), ({"gw3": "127.0.0.1:3"}, "", "gw1"),
-                                    ({"gw2": f"{ELSEWHERE}:2"}, "", "gw1"), ({"links": to_helper}, "", "gw1"),
-                                    ({"links": chain}, "", "gw1"), ({"result_to": "gw1"}, "", "gw1"), ({}, "--cuts a", "gw1"),
-                                    ({}, "--compare m.plan", "gw1"), ({}, "--load gw1=0.9", "gw1"),
-                                    ({}, "--result-to gw1", "gw1"),
-                                    ({}, "--result-to server", "gw2"), ({"result_to": "gw1"}, "--result-to source", "gw2"),
-                                    ({"links": to_gw3}, "--result-to gw3", "gw1"),
-                                    ({"links": to_gw3, "result_to": "gw3"}, "", "gw1"), ({"links": to_gw3}, "", "gw2"),
-                                    ({}, "--keep-on-source 1", "gw1"), ({}, "--config noisy.yaml", "gw1"),
-                                    ({}, "--keep-on-source 1 --source gw2", "gw2")):
+    def test_a_plan_is_the_same_on_every_host(self):
+        for keys, flags, source in (({}, "", "gw1"), ({"source": "gw3"}, "", "gw3"), ({"source": "gw1"}, "--source gw3", "gw3")):
             with self.subTest(keys=keys, flags=flags):
                 self.write_cluster(**keys)
                 done = self.plan(f"{flags} --plan-out m.plan")
                 self.assertEqual(json.loads((self.folder / "m.plan").read_text())["route"][0], source)
                 self.assertEqual(re.findall(r"requests start at '(\w+)'", done.stderr), [source])
 
+    def test_a_service_starts_at_the_gateway_of_its_host(self):
+        self.write_cluster(gw1="gw1.invalid:1", gw3="gw3.invalid:3",
+                           **{name: self.new_node(name).start().address for name in ("gw2", "server")})
+        serve = self.new_command("serve m.onnx --cluster all.yaml --split --profile-time 0.02s --listen 127.0.0.1:0",
+                                 ready="serving at").start()
+        self.wait_for("a split from gw2", lambda: "from gw2 to server" in serve.output)
+        self.assertIn("requests start at 'gw2', the node on this host", serve.output)
+
     def test_the_verdict_is_for_one_gateway(self):
         self.write_cluster()
-        self.assertIn("start and end at gw2", self.tideline("config validate all.yaml").stdout)
-        done = self.plan()
+        self.assertIn("start and end at gw1", self.tideline("config validate all.yaml").stdout)
+        self.assertIn("the node on this host is --source gw2", self.plan().stderr)
+        done = self.plan("--source gw2")
         self.assertRegex(done.stderr, "for 'gw2' alone, but 3 nodes .* `tideline fleet plan`")
         self.assertRegex(done.stdout, "tideline run .* --source gw2")
         self.assertNotIn("fleet plan", self.plan("--source server").stderr)
@@ -72,9 +67,7 @@ class SourceNode(Case):
     def test_a_cut_without_a_source_counts_from_the_first_node(self):
         pairs = ("gw1", "server"), ("gw2", "server"), ("server", "gw1")
         self.write_cluster(links=[{"from": a, "to": b, "bandwidth": "100Mbit/s", "rtt": "2ms"} for a, b in pairs])
-        done = self.plan("--cuts a")
-        self.assertIn("from gw1 to server", done.stdout)
-        self.assertIn("add --source gw2 to start on this host", done.stderr)
+        self.assertIn("from gw1 to server", self.plan("--cuts a").stdout)
 
     def test_a_sweep_varies_the_first_gateway_on_every_host(self):
         self.write_cluster()

@@ -22,7 +22,6 @@
 #include "models/model/model_config.h"
 #include "node/streams/cameras_file.h"
 #include "node/streams/sinks_file.h"
-#include "planning/choose/source_node.h"
 #include "planning/cluster/routes.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/fleet_loader.h"
@@ -384,8 +383,7 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
   if (has({"devices", "ops", "segments", "blocks", "servers"})) return std::optional<Validated>();
   if (has({"nodes", "links"})) {
     TIDELINE_TRY(const Cluster cluster, parse_cluster(text, path));
-    TIDELINE_TRY(const SourcedCluster sourced, choose_source({cluster, has({"source"})}, {.leaves_all_to_planner = true}));
-    TIDELINE_TRY(Validated result, validated(sourced.cluster));
+    TIDELINE_TRY(Validated result, validated(cluster));
     note_rest(text, path, result);
     return std::optional(std::move(result));
   }

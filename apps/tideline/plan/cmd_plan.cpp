@@ -77,11 +77,7 @@ void check_placement_options(const CLI::App& command, const Options& options) {
 
 Result<Cluster> cluster_to_plan(const Context& context, const Options& options) {
   const bool has_two = options.machines.is_given();
-  if (!has_two && !options.cluster.empty()) {
-    SourceQuery source = source_query_of(options);
-    if (!options.question.loads.empty()) source.leaves_all_to_planner = false;
-    return open_cluster(context, options.cluster, source);
-  }
+  if (!has_two && !options.cluster.empty()) return open_cluster(context, options.cluster, {.name = options.source});
   if (!has_two) print_note(context, "no --cluster given: planning for this machine alone");
   Cluster assumed = has_two ? options.machines.cluster() : this_machine();
   for (Node& node : assumed.nodes) {

@@ -128,7 +128,7 @@ Status plan_privately(const Context& context, const PrivateArguments& arguments,
   TIDELINE_CHECK_OK(check_private_outputs(arguments));
   std::optional<PrivatePrediction> prediction;
   if (!spec.cluster.empty()) {
-    TIDELINE_TRY(const Cluster nodes, open_cluster(context, spec.cluster, source_query_of(spec)));
+    TIDELINE_TRY(const Cluster nodes, open_cluster(context, spec.cluster, {.name = spec.source}));
     TIDELINE_TRY(prediction.emplace().roles, private_roles(nodes, spec.server, spec.dealer));
   } else if (!spec.server.empty() || !spec.dealer.empty() || is_csv(context)) {
     return Error{ErrorCode::kInvalidArgument, "--server, --dealer and -o csv need --cluster"};

@@ -11,5 +11,5 @@ tideline_library(choose ONCE
   # explain defines the text and JSON functions of plan_answer.h, so the two libraries link each other.
   PRIVATE tideline_hub tideline_neurons fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(choose_test
-  SOURCES exit_curve_test.cpp host_now_test.cpp other_cuts_test.cpp profile_file_test.cpp tile_offer_test.cpp
+  SOURCES exit_curve_test.cpp host_now_test.cpp other_cuts_test.cpp profile_file_test.cpp source_node_test.cpp tile_offer_test.cpp
   DEPENDS tideline_choose tideline_executors tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

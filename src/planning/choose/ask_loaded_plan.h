@@ -15,7 +15,7 @@ Result<PlanReply> ask_plan_of_files(const PlanQuery& query, const Control& contr
 Result<PlanReply> ask_loaded_plan(const PlanQuery& query, const ModelArguments& arguments, LoadedModel& loaded, Cluster& cluster,
                                   const Control& control);
 
-// The query's cluster file, with the source that a Deployment would have.
+// The query's cluster file, with the source that `tideline plan` would take.
 Result<Cluster> cluster_of_query(const PlanQuery& query);
 
 }  // namespace tideline

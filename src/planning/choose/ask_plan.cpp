@@ -48,11 +48,7 @@ Result<PlanAnswer> answer_of(const PlanQuery& query, const Control& control) {
 }  // namespace
 
 Result<Cluster> cluster_of_query(const PlanQuery& query) {
-  const bool keeps_input = query.keep_on_source.find_first_not_of('0') != std::string::npos ||
-                           query.question.keep_on_source.value_or(0) > 0 || query.question.limits.leakage.value_or(1) < 1;
-  const SourceQuery source{
-      .name = query.source, .leaves_all_to_planner = !keeps_input, .model = query.model, .config = query.config};
-  TIDELINE_TRY(SourcedCluster sourced, read_with_source(query.cluster, source));
+  TIDELINE_TRY(SourcedCluster sourced, read_with_source(query.cluster, {.name = query.source}));
   return std::move(sourced.cluster);
 }
 

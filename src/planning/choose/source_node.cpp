@@ -12,7 +12,6 @@
 #include "core/base/text.h"
 #include "core/platform/own_address.h"
 #include "models/load/config_lookup.h"
-#include "planning/choose/saved_plan.h"
 #include "planning/cluster/routes.h"
 #include "planning/plan/plan.h"
 
@@ -30,12 +29,6 @@ bool may_have_noise(const SourceQuery& query) {
   return !query.model.empty() && !check_noise_is_used(query.model, "");
 }
 
-bool plan_starts_at(const std::string& path, const std::string& node) {
-  if (!is_readable_twice(path)) return false;
-  const auto file = read_saved_plan(path);
-  return file && !file->plan.route.empty() && file->plan.route.front() == node;
-}
-
 // The only node of the first one's tier on this host, unless the first one's requests may pass it.
 std::optional<std::size_t> gateway_on_this_host(const Cluster& cluster) {
   std::vector<std::size_t> own;
@@ -47,10 +40,10 @@ std::optional<std::size_t> gateway_on_this_host(const Cluster& cluster) {
   return own.front();
 }
 
-// Whether results can go to `place` if requests start at `gateway` instead of the first node.
-bool can_deliver(Cluster cluster, std::size_t gateway, const std::string& place) {
-  const std::size_t destination = node_index(cluster, place);
-  if (!ResultTo{place}.is_node() || destination >= cluster.nodes.size()) return true;
+// Whether results can go to the file's `result_to` if requests start at `gateway` instead of the first node.
+bool can_deliver(Cluster cluster, std::size_t gateway) {
+  if (!ResultTo{cluster.result_to}.is_node()) return true;
+  const std::size_t destination = node_index(cluster, cluster.result_to);
   cluster.source = static_cast<NodeId>(gateway);
   return destination != 0 && reached_from_source(cluster)[destination];
 }
@@ -80,16 +73,12 @@ Result<SourcedCluster> choose_source(ClusterFile file, const SourceQuery& query)
   const auto stated = static_cast<std::size_t>(cluster.source);
   if (file.sets_source || is_own_host(cluster.nodes.front().host)) return starting_at(std::move(cluster), stated, "");
   const std::optional<std::size_t> own = gateway_on_this_host(cluster);
-  const std::string& destination = query.result_to.empty() ? cluster.result_to : query.result_to;
-  if (own && query.leaves_all_to_planner && can_deliver(cluster, *own, destination) && !may_have_noise(query) &&
-      (query.plan.empty() || plan_starts_at(query.plan, cluster.nodes[*own].name)))
+  if (own && query.prefers_this_host && can_deliver(cluster, *own) && !may_have_noise(query))
     return starting_at(std::move(cluster), *own, ", the node on this host");
   if (!own && count_gateways(cluster) == 1) return starting_at(std::move(cluster), stated, "");
-  const std::string why = own ? fmt::format(
-                                    ", the file's first node, because of this command's settings; add --source {} to "
-                                    "start on this host",
-                                    cluster.nodes[*own].name)
-                              : ", the file's first node, whose address is not this host's; --source chooses another";
+  const std::string why =
+      own ? fmt::format(", the file's first node; the node on this host is --source {}", cluster.nodes[*own].name)
+          : ", the file's first node, whose address is not this host's; --source chooses another";
   SourcedCluster first = starting_at(std::move(cluster), stated, why);
   first.is_doubtful = true;
   return first;

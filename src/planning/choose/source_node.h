@@ -13,10 +13,8 @@ namespace tideline {
 
 struct SourceQuery {
   std::string name = {};  // of --source
-  // This host's gateway may replace the first node only if the planner decides all: nothing counts, varies or trusts nodes.
-  bool leaves_all_to_planner = false;
-  std::string result_to = {};  // of --result-to; empty: the file's
-  std::string plan = {};       // a plan file
+  // Whether this host's gateway may replace the first node: in a service with no placement by hand and no privacy setting.
+  bool prefers_this_host = false;
   // Their noise is a privacy setting too.
   std::string model = {};
   std::string config = {};

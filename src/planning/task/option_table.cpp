@@ -200,7 +200,7 @@ Rows placement_rows() {
        "Stop at this early exit of model.yaml (an output name)",
        [](Spec spec, Text text) { return store(spec.choice.exit, text); }, kExit},
       {"--source", kSingle | kAtPlan | kAtTiles | kAtWatch, kWord, "NODE",
-       "The node where requests start (default: `source` of the cluster file, else this host's gateway, else the first node)",
+       "The node where requests start (default: `source` of the cluster file, else its first node; services prefer this host's)",
        [](Spec spec, Text text) { return store(spec.source, text); }, kNone, kCluster, kPrivateSafe},
       {"--result-to", kAtRun | kAtPlan, kWord, "NODE|source|nowhere",
        "Where to deliver the result: source, nowhere (only an acknowledgement returns) or a node, which stores it (tideline node "

@@ -31,12 +31,11 @@ Features features_of(const TaskSpec& spec) {
 
 SourceQuery source_query_of(const TaskSpec& spec) {
   const bool keeps_input = spec.is_private || spec.keeps_blocks() || features_of(spec).has(Feature::kLeakageLimit);
-  const bool places_by_hand =
-      spec.entry == kAtTiles || !spec.choice.cuts.empty() || !spec.then.cuts.empty() || spec.choice.codecs.size() > 1;
+  const bool places_by_hand = spec.choice.is_given() || !spec.then.cuts.empty() || spec.choice.codecs.size() > 1;
+  // The verdicts and plan files of other commands must not depend on the host.
+  const bool is_service = spec.takes_requests() || spec.entry == kAtWatch;
   return {.name = spec.source,
-          .leaves_all_to_planner = !keeps_input && !places_by_hand,
-          .result_to = spec.choice.result_to,
-          .plan = spec.choice.plan.empty() && !spec.choice.compare.empty() ? spec.choice.compare.front() : spec.choice.plan,
+          .prefers_this_host = is_service && !keeps_input && !places_by_hand,
           .model = spec.inputs.model.model,
           .config = spec.inputs.model.config};
 }

@@ -78,11 +78,19 @@ TEST(TaskOptions, MessagesUseTheSpellingOfTheEntryPoint) {
   EXPECT_THAT(respelled(message, kAtFleet), HasSubstr("`codec`, `zones`"));
 }
 
-TEST(TaskOptions, APlacementByHandKeepsTheFirstNodeAsSource) {
-  EXPECT_TRUE(source_query_of(spec_with(kAtRun, {{"--codec", "zstd"}, {"--then", "m.onnx"}})).leaves_all_to_planner);
-  EXPECT_FALSE(source_query_of(spec_with(kAtTiles, {})).leaves_all_to_planner);
-  for (const auto& [flag, value] : {std::pair{"--cuts", "a"}, {"--then-cuts", "a"}, {"--codec", "zstd,raw"}})
-    EXPECT_FALSE(source_query_of(spec_with(kAtRun, {{flag, value}})).leaves_all_to_planner) << flag;
+TEST(TaskOptions, OnlyServicesThatLeaveThePlacementOpenPreferThisHost) {
+  for (const EntryPoint entry : {kAtServe, kAtDetector, kAtLibrary, kAtWatch})
+    EXPECT_TRUE(source_query_of(spec_with(entry, {{"--codec", "raw"}})).prefers_this_host) << entry;
+  for (const EntryPoint entry : {kAtRun, kAtPlan, kAtTiles})
+    EXPECT_FALSE(source_query_of(spec_with(entry, {})).prefers_this_host) << entry;
+  for (const auto& [flag, value] : {std::pair{"--cuts", "a"},
+                                    {"--then-cuts", "a"},
+                                    {"--codec", "raw,raw"},
+                                    {"--plan", "p.json"},
+                                    {"--keep-on-source", "1"},
+                                    {"--limit", "leakage=0.5"},
+                                    {"--private", "true"}})
+    EXPECT_FALSE(source_query_of(spec_with(kAtServe, {{flag, value}})).prefers_this_host) << flag;
 }
 
 TEST(TaskRules, AllErrorsAreReportedTogether) {
