@@ -48,6 +48,13 @@ class SourceNode(Case):
         self.wait_for("a split from gw2", lambda: "from gw2 to server" in serve.output)
         self.assertIn("requests start at 'gw2', the node on this host", serve.output)
 
+    def test_a_service_that_cannot_start_names_its_source(self):
+        self.write_cluster(gw1="gw1.invalid:1", gw3="gw3.invalid:3",
+                           **{name: self.new_node(name).start().address for name in ("gw2", "server")})
+        done = self.tideline("serve m.onnx --cluster all.yaml --deadline 0.000001ms --profile-time 0.02s --listen 127.0.0.1:0",
+                             exit_code=4)
+        self.assertRegex(done.stderr, "no plan meets .*requests start at 'gw2'; --source chooses another node")
+
     def test_the_verdict_is_for_one_gateway(self):
         self.write_cluster()
         self.assertIn("start and end at gw1", self.tideline("config validate all.yaml").stdout)

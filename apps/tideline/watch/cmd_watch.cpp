@@ -304,6 +304,7 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const 
     if (source.tier == Tier::kDevice)
       TIDELINE_CHECK_OK(check_task(site.task, known | Features{Feature::kEvents, Feature::kDeviceSource}));
     site.node = source.name;
+    site.node_note = sourced.note;
   }
   if (arguments.device != "cpu") site.device = arguments.device;
   TIDELINE_CHECK_OK(http::open_security(arguments.page.http));
@@ -490,7 +491,7 @@ Status start_new_site(Context& context, const WatchArguments& arguments) {
   for (const answers::AnswerSink& sink : site.sinks) TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, site.zones));
   if (site.task.cluster.empty() && !site.task.source.empty())
     return Error{ErrorCode::kInvalidArgument, "--source needs --cluster"};
-  if (!site.task.cluster.empty()) print_note(context, fmt::format("requests start at '{}'", site.node));
+  print_note(context, site.node_note);
   if (site.task.cluster.empty() && context.credentials) return Error{ErrorCode::kInvalidArgument, "--trust needs --cluster"};
   TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
   TIDELINE_CHECK_OK(set_second_model(context, site));

@@ -78,6 +78,14 @@ Result<std::unique_ptr<HostedTask>> plan_and_host(Task& task, Hosting& hosting, 
   }
 }
 
+// Notes reach the caller only after a success, and a source that no option names may be the cause of the failure.
+Error with_source(Error error, const Task& task) {
+  const auto source = static_cast<std::size_t>(task.cluster.source);
+  if (source != 0 && task.spec.source.empty())
+    error.message += fmt::format(" (requests start at '{}'; --source chooses another node)", task.cluster.nodes[source].name);
+  return error;
+}
+
 void note_unused(const Task& task, const TaskCaller& caller) {
   const bool allows_variants = task.spec.choice.question.limits.of(Objective::kAccuracy).has_value();
   if (task.spec.is_shared && !task.loaded.chain.state.empty())
@@ -221,9 +229,10 @@ Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& calle
     TIDELINE_TRY(optional_inputs, free_sampled_inputs(planned->spec.inputs.model, planned->loaded));
   }
   Hosting hosting;
-  TIDELINE_TRY(auto hosted, plan_and_host(*planned, hosting, noting));
+  auto hosted = plan_and_host(*planned, hosting, noting);
+  if (!hosted) return with_source(hosted.error(), *planned);
   auto state = std::make_unique<Deployment::State>(std::move(planned));
-  state->hosted = std::move(hosted);
+  state->hosted = std::move(*hosted);
   const Task& task = *state->task;
   if (shared.publisher == nullptr) {
     TIDELINE_TRY(state->own_publisher, open_task_publisher(std::move(sinks), task.spec.inputs.model.model));

@@ -50,6 +50,7 @@ struct Site {
   TaskSpec task = {};            // with absolute paths
   bool has_images = true;        // and so kSampleFile
   std::string node = kNodeName;  // where the frames enter
+  std::string node_note = {};    // why there; empty without a cluster
   double fixed_rate_hz = 0;      // of sound
   std::string model_name = {};   // as in ChosenModel
   std::string pinned = {};       // the same
