@@ -9,8 +9,10 @@ if(commit MATCHES "^[0-9a-f]+")
   string(SUBSTRING "${commit}" 0 8 commit)
   string(APPEND VERSION "+${commit}")
 endif()
-# `doctor` looks for this ending, also in the versions that nodes report.
+set(is_optimised true)
 if(UNOPTIMISED)
   string(APPEND VERSION " (unoptimised)")
+  set(is_optimised false)
 endif()
-file(CONFIGURE OUTPUT "${OUTPUT}" CONTENT "#include \"core/version/version.h\"\n\nconst char* tideline::version() { return \"${VERSION}\"; }\n")
+file(CONFIGURE OUTPUT "${OUTPUT}" CONTENT "#include \"core/version/version.h\"\n\nconst char* tideline::version() { return \"${VERSION}\"; }
+bool tideline::is_optimised_build() { return ${is_optimised}; }\n")

@@ -91,8 +91,7 @@ class Layers(InFolder):
     def problems(self, layer, other, is_linked):
         """What tidy reports if a source file of `layer` includes a header of `other`."""
         shutil.copytree(ROOT / "tools", self.folder / "tools", dirs_exist_ok=True)
-        for path in "src/CMakeLists.txt", "src/core/base/module_tags.cpp":
-            self.write(path, (ROOT / path).read_text())
+        self.write("src/CMakeLists.txt", (ROOT / "src/CMakeLists.txt").read_text())
         self.write(f"src/{other}/part/CMakeLists.txt", f"tideline_library({other})")
         self.write(f"src/{layer}/part/CMakeLists.txt", f"tideline_library({layer} PRIVATE {f'tideline_{other}' * is_linked})")
         tidy, found = runpy.run_path(str(self.folder / "tools/tidy")), []

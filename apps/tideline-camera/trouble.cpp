@@ -8,7 +8,6 @@
 #include <netdb.h>
 
 #include "core/base/address_parts.h"
-#include "core/base/module_tags.h"
 
 namespace tideline::camera {
 namespace {
@@ -150,7 +149,7 @@ End end_of(const Session& session, const http_client::Client& request) {
 }
 
 std::string unusable_picture(const Error& error) {
-  return fmt::format("the camera's frames are unusable: {}", without_tags(error.message));
+  return fmt::format("the camera's frames are unusable: {}", error.message);
 }
 
 }  // namespace tideline::camera

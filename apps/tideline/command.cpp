@@ -11,8 +11,7 @@
 #include "cli/overwriting.h"
 #include "cli/pages.h"
 #include "core/base/error_list.h"
-#include "core/base/error_phrases.h"
-#include "core/base/module_tags.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "options/trust_option.h"
 
@@ -47,7 +46,7 @@ int exit_code_of(ErrorCode code) {
 }
 
 nlohmann::json error_json(const Error& error) {
-  return {{"code", to_string(error.code)}, {"message", without_tags(error.message)}};
+  return {{"code", to_string(error.code)}, {"message", error.message}};
 }
 
 int report(const Context& context, const Error& error) {
@@ -61,7 +60,7 @@ int report(const Context& context, const Error& error) {
 }
 
 void print_error_json(std::string_view code, std::string_view message) {
-  const std::string shown = without_tags(message);
+  const std::string shown = message;
   // The two keys beside "error" are those of the first versions.
   const nlohmann::json json{{"ok", false}, {"code", code}, {"message", shown}, {"error", {{"code", code}, {"message", shown}}}};
   fmt::print("{}\n", json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));

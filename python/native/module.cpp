@@ -22,7 +22,6 @@
 
 #include "control/api/deployment.h"
 #include "core/base/limits.h"
-#include "core/base/module_tags.h"
 #include "core/base/quantities.h"
 #include "core/tensor/strings.h"
 #include "core/version/version.h"
@@ -61,7 +60,7 @@ nb::list texts_of(const std::vector<std::string>& texts) {
 
 [[noreturn]] void raise_error(const Error& error) {
   const nb::object exception = nb::module_::import_("tideline.errors")
-                                   .attr("_from_code")(text_of(to_string(error.code)), text_of(without_tags(error.message)));
+                                   .attr("_from_code")(text_of(to_string(error.code)), text_of(error.message));
   PyErr_SetObject(exception.type().ptr(), exception.ptr());
   throw nb::python_error();
 }

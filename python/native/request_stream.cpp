@@ -13,10 +13,10 @@ void RequestStream::run(const Deployment& deployment, std::uint32_t in_flight) {
   const auto source = [&](std::uint64_t) { return next_inputs(); };
   const auto sink = [&](std::uint64_t, Deployment::Answer result) { return deliver(std::move(result)); };
   const auto on_error = [&](std::uint64_t, const Error& error) { return deliver(error); };
-  Error end{ErrorCode::kOverloaded, "[stream] out of memory or threads"};
+  Error end{ErrorCode::kOverloaded, "out of memory or threads"};
   guarded("running a stream", [&] {
     const auto ended = deployment.stream({.in_flight = in_flight, .on_error = on_error}, source, sink, cancel_);
-    end = ended ? Error{ErrorCode::kCancelled, "[stream] closed"} : ended.error();
+    end = ended ? Error{ErrorCode::kCancelled, "closed"} : ended.error();
   });
   const std::lock_guard lock(mutex_);
   end_ = std::move(end);
@@ -26,7 +26,7 @@ void RequestStream::run(const Deployment& deployment, std::uint32_t in_flight) {
 Result<std::vector<Tensor>> RequestStream::next_inputs() {
   std::unique_lock lock(mutex_);
   if (!changed_.wait(lock, cancel_.source().get_token(), [&] { return !inputs_.empty(); }))
-    return Error{ErrorCode::kCancelled, "[stream] closed"};
+    return Error{ErrorCode::kCancelled, "closed"};
   std::vector<Tensor> inputs = std::move(inputs_.front());
   inputs_.pop_front();
   return inputs;

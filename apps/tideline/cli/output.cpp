@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "core/base/characters.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 
 namespace tideline::app {
@@ -95,7 +94,7 @@ ssize_t write_guarded(void* cookie, const char* bytes, std::size_t size) {
   guard.held = text.substr(text.size() - held);
   text.erase(text.size() - held);
   const std::string safe = is_json          ? json_for_terminal(text)
-                           : guard.progress ? safe_with_progress(without_tags(text))
+                           : guard.progress ? safe_with_progress(text)
                                             : terminal_safe(text, is_terminal);
   return write_all(guard, safe) ? static_cast<ssize_t>(size) : -1;
 }

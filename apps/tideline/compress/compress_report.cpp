@@ -8,7 +8,6 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "models/load/measured_weights.h"
 #include "models/model/model.h"
@@ -147,7 +146,7 @@ nlohmann::json compression_json(const compression::Request& request, const Outco
           {"cut", cut},
           {"methods", methods},
           {"trials", trials},
-          {"notes", without_tags(outcome.notes)}};
+          {"notes", outcome.notes}};
 }
 
 // Accuracy against what the method makes small: the coded cut where its trials have one, otherwise the file.
@@ -251,7 +250,7 @@ report::Page compression_page(const compression::Request& request, const Outcome
   page.table(before_and_after(request, outcome, out));
   page.paragraph(measure_text(outcome));
   page.list(method_lines(outcome));
-  page.list(without_tags(outcome.notes));
+  page.list(outcome.notes);
   page.heading("Trade-off");
   for (const compression::AppliedMethod& applied : outcome.applied)
     page.figure(trade_off_figure(request, outcome, applied.method));

@@ -14,7 +14,6 @@
 #include "core/base/first_release.h"
 #include "core/base/json.h"
 #include "core/base/limits.h"
-#include "core/base/module_tags.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
@@ -476,7 +475,7 @@ Status validate(const Context& context, const std::string& path) {
                     {"file", path},
                     {"kind", validated.kind},
                     {"config", validated.config},
-                    {"notes", without_tags(validated.notes)}};
+                    {"notes", validated.notes}};
     fmt::print("{}\n", json.dump(2, ' ', false, Json::error_handler_t::replace));
   } else {
     fmt::print("{}: a valid {} file. Effective settings, including defaults:\n{}\n", path, validated.kind,

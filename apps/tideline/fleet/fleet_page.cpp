@@ -22,8 +22,8 @@ Result<std::optional<page::HistorySettings>> history_settings(const PageArgument
   const bool is_off = arguments.address == "off" || arguments.history_days == 0;
   if (is_off && (arguments.history_days > 0 || arguments.history_bytes))
     return Error{ErrorCode::kInvalidArgument, arguments.address == "off"
-                                                  ? "[page] the visit history is part of the dashboard: remove --dashboard off"
-                                                  : "[page] --history-bytes has no effect with --history-days 0"};
+                                                  ? "the visit history is part of the dashboard: remove --dashboard off"
+                                                  : "--history-bytes has no effect with --history-days 0"};
   if (is_off) return std::optional<page::HistorySettings>();
   page::HistorySettings settings{.file = file, .records_all = arguments.records_all_visits};
   if (arguments.history_days) settings.retention.age = std::chrono::days(*arguments.history_days);
@@ -78,7 +78,7 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
   if (arguments.edits && address == "off")
     return Error{ErrorCode::kInvalidArgument, "--dashboard-edit needs the dashboard: remove --dashboard off"};
   if (!arguments.url.empty() && address == "off")
-    return Error{ErrorCode::kInvalidArgument, "[page] --dashboard-url (--page-url) needs the dashboard: remove --dashboard off"};
+    return Error{ErrorCode::kInvalidArgument, "--dashboard-url (--page-url) needs the dashboard: remove --dashboard off"};
   if (!arguments.embedders.empty() && address == "off")
     return Error{ErrorCode::kInvalidArgument, "--dashboard-embed needs the dashboard: remove --dashboard off"};
   TIDELINE_TRY(page::Exposure exposure, page::parse_exposure(arguments.url, arguments.embedders));

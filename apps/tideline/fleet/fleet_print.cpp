@@ -9,7 +9,6 @@
 
 #include "control/coordinator/fleet_view.h"
 #include "core/base/energy.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "options/task_options.h"
 #include "planning/plan/tiling.h"
@@ -133,7 +132,7 @@ void print_refusals(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
   TaskLines lines;
   for (std::size_t j = 0; j < plan.tasks.size(); ++j) {
     if (plan.tasks[j].admitted) continue;
-    const std::string why = without_tags(plan.tasks[j].why);
+    const std::string why = plan.tasks[j].why;
     std::string general = why;
     if (const auto path = fleet::site_path_of(fleet.cluster, fleet.tasks[j].sources.front().node)) {
       const std::string named = fmt::format(" of {} ", fleet.cluster.nodes[path->gateway].name);
@@ -247,7 +246,7 @@ Json fleet_plan_json(const fleet::Fleet& fleet, const fleet::FleetPlan& plan) {
                {"predicted_ms", task.predicted ? Json(task.predicted->count()) : Json(nullptr)},
                {"bound_ms", task.bound ? Json(task.bound->count()) : Json(nullptr)},
                {"deadline_ms", fleet.tasks[j].deadline.count()},
-               {"why", task.admitted ? Json(nullptr) : Json(without_tags(task.why))},
+               {"why", task.admitted ? Json(nullptr) : Json(task.why)},
                {"routes", Json::array()},
                {"shares", Json::array()},
                {"needs", Json::array()}};

@@ -6,13 +6,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 
 namespace tideline::app {
 
 void TaskNotes::add(const std::string& task, const std::vector<std::string>& notes) {
-  for (const std::string& note : notes) tasks_[without_tags(note)].push_back(task);
+  for (const std::string& note : notes) tasks_[note].push_back(task);
 }
 
 std::vector<std::string> TaskNotes::lines() const {

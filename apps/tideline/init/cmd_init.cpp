@@ -10,7 +10,6 @@
 
 #include "commands.h"
 #include "core/base/limits.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/source.h"
@@ -128,7 +127,7 @@ nlohmann::ordered_json to_json(const Reading& reading) {
                                 {"sure", remark.certainty == Certainty::kSure},
                                 {"why", remark.why},
                                 {"check", remark.check}});
-  json["notes"] = without_tags(reading.notes);
+  json["notes"] = reading.notes;
   return json;
 }
 

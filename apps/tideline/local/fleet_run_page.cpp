@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "cli/page_file.h"
-#include "core/base/module_tags.h"
 #include "fleet/fleet_print.h"
 #include "planning/explain/plan_figures.h"
 
@@ -145,7 +144,7 @@ Status write_fleet_page(const Context& context, const std::string& file, const s
   page.table(fleet_table(facts));
   for (std::size_t j = 0; j < facts.plan.tasks.size(); ++j)
     if (const auto& failure = facts.run.tasks[j].first_failure)
-      page.paragraph(fmt::format("First failure of {}: {}", facts.fleet.tasks[j].name, without_tags(failure->message)));
+      page.paragraph(fmt::format("First failure of {}: {}", facts.fleet.tasks[j].name, failure->message));
   for (const std::string& line : notes_of(facts).lines()) page.paragraph("Note: " + line);
   return write_page(context, file, std::move(page));
 }

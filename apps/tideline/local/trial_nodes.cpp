@@ -27,7 +27,7 @@ Result<bool> reads_network_cameras(const fleet::Fleet& fleet, const fleet::Fleet
     if (task.frames.kind != fleet::FrameOrigin::Kind::kCamera || (file.empty() && !plan.tasks[j].admitted)) continue;
     if (file.empty())
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[fleet] task '{}' uses a node's camera: give the local nodes a camera file with --cameras "
+                   fmt::format("task '{}' uses a node's camera: give the local nodes a camera file with --cameras "
                                "cameras.yaml",
                                task.name)};
     const auto found = cameras.find(task.frames.text);
@@ -59,11 +59,11 @@ Result<LocalOptions> trial_node_options(const Context& context, const fleet::Fle
     if (!plan.tasks[j].admitted) continue;
     sources += task.sources.size();
     if (task.parties && !options.dealer.empty() && options.dealer != task.parties->dealer)
-      return Error{ErrorCode::kUnsupported, "[fleet] `local fleet` starts one dealer, and the tasks name several"};
+      return Error{ErrorCode::kUnsupported, "`local fleet` starts one dealer, and the tasks name several"};
     if (task.parties) options.dealer = task.parties->dealer;
     if (!task.node_sinks.empty() && arguments.sinks.empty())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] task '{}' publishes to a node's sink: give the local nodes a sink file with --sinks "
+                   fmt::format("task '{}' publishes to a node's sink: give the local nodes a sink file with --sinks "
                                "sinks.yaml",
                                task.name)};
   }

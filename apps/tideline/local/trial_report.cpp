@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "control/coordinator/fleet_view.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "fleet/fleet_print.h"
 
@@ -97,7 +96,7 @@ std::optional<Error> nothing_in_time(const TrialReport& facts) {
     if (requests == 0 && task.frames && task.frames->ended)
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("task '{}' had no frame to send: {}", fleet.tasks[j].name,
-                               !task.frames->why.empty() ? printable(without_tags(task.frames->why), 400)
+                               !task.frames->why.empty() ? printable(task.frames->why, 400)
                                : fleet.tasks[j].frames.kind == fleet::FrameOrigin::Kind::kModel ? "standard input was empty"
                                                                                                 : "its video has no frames")};
     if (requests == 0 && task.frames && task.frames->is_away)
@@ -136,8 +135,8 @@ FleetJson trial_json(const TrialReport& facts) {
                                   {"delivered", sink.delivered},
                                   {"queued", sink.queued},
                                   {"lost", sink.lost},
-                                  {"error", text_or_null(without_tags(sink.error))},
-                                  {"last_error", text_or_null(without_tags(sink.last_error))}});
+                                  {"error", text_or_null(sink.error)},
+                                  {"last_error", text_or_null(sink.last_error)}});
   if (has_simulated_tasks(simulated)) {
     const SimulatedDifference difference = difference_of(plan, run, simulated);
     json["simulated"] = {{"late_points_max", difference.late_points_max},
@@ -165,11 +164,11 @@ FleetJson trial_json(const TrialReport& facts) {
          {"deadline_ms", fleet.tasks[j].deadline.count() / scale},
          {"verified", facts.is_verified && task.admitted ? FleetJson(run.tasks[j].verified) : FleetJson(nullptr)},
          {"first_failure",
-          run.tasks[j].first_failure ? FleetJson(without_tags(run.tasks[j].first_failure->message)) : FleetJson(nullptr)},
-         {"why", task.admitted ? FleetJson(nullptr) : FleetJson(without_tags(task.why))},
+          run.tasks[j].first_failure ? FleetJson(run.tasks[j].first_failure->message) : FleetJson(nullptr)},
+         {"why", task.admitted ? FleetJson(nullptr) : FleetJson(task.why)},
          {"frames", fleet::frames_json(run.tasks[j].frames)},
          {"gates", gates_json(run.tasks[j].gates)},
-         {"notes", without_tags(run.tasks[j].notes)}});
+         {"notes", run.tasks[j].notes}});
     if (!task.variant.empty()) json["tasks"].back()["variant"] = task.variant;
     if (!tiles_of(task).empty()) json["tasks"].back()["tiles"] = tiles_of(task);
     if (run.tasks[j].stealing) json["tasks"].back()["work_stealing"] = fleet::stealing_json(run.tasks[j].stealing);
@@ -244,12 +243,12 @@ void print_trial(const TrialReport& facts) {
   for (std::size_t j = 0; j < plan.tasks.size(); ++j)
     if (const auto& frames = run.tasks[j].frames; frames && frames->readings)
       fmt::print("\n{}: {} windows from {}{}{}\n", fleet.tasks[j].name, frames->read, series::describe(*frames->readings),
-                 frames->why.empty() ? "" : "; ", printable(without_tags(frames->why), 400));
+                 frames->why.empty() ? "" : "; ", printable(frames->why, 400));
     else if (frames)
       fmt::print("\n{}: {} frames received{}{}, {} of them bad{}{}\n", fleet.tasks[j].name, frames->read,
                  fleet.tasks[j].frames.kind == fleet::FrameOrigin::Kind::kModel ? " on standard input" : "",
                  frames->ended ? ", which has ended" : "", frames->bad, frames->why.empty() ? "" : ": ",
-                 printable(without_tags(frames->why), 400));
+                 printable(frames->why, 400));
   for (std::size_t j = 0; j < plan.tasks.size(); ++j)
     for (const GateCount& gate : run.tasks[j].gates) fmt::print("\n{}: {}", fleet.tasks[j].name, gate_text(gate));
   for (std::size_t j = 0; j < plan.tasks.size(); ++j)
@@ -267,7 +266,7 @@ void print_trial(const TrialReport& facts) {
   }
   for (std::size_t j = 0; j < plan.tasks.size(); ++j)
     if (run.tasks[j].first_failure) {
-      fmt::print("\nfirst failure of {}: {}\n", fleet.tasks[j].name, without_tags(run.tasks[j].first_failure->message));
+      fmt::print("\nfirst failure of {}: {}\n", fleet.tasks[j].name, run.tasks[j].first_failure->message);
       break;
     }
 }

@@ -9,7 +9,6 @@
 #include "control/api/task_events.h"
 #include "core/base/error_kinds.h"
 #include "core/base/limits.h"
-#include "core/base/module_tags.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -79,7 +78,7 @@ struct GroupResults {
     auto outputs = group_outputs(events.signature.steps, group_result(*done.response).probabilities);
     if (!outputs)
       return fmt::print(stderr, "tideline: no event for {}: {}\n", printable(moment),
-                        printable(without_tags(outputs.error().message), kMessageBytesMax));
+                        printable(outputs.error().message, kMessageBytesMax));
     done.response->outputs = std::move(*outputs);
     publisher->publish(events, {.inputs = nullptr, .frame = {.number = number}}, *done.response, done.latency());
   }

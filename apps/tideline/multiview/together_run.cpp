@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "core/base/module_tags.h"
 #include "core/base/statistics.h"
 #include "core/base/text.h"
 #include "core/report/table.h"
@@ -35,7 +34,7 @@ void GroupRun::add(const std::string& moment, const InferResponse& response, Mil
   for (const MissingNode& missing : response.missing) {
     const auto device = static_cast<std::size_t>(std::find(devices_.begin(), devices_.end(), missing.node) - devices_.begin());
     ++missing_[device];
-    why_[device] = without_tags(missing.why);
+    why_[device] = missing.why;
   }
   if (!answer.behind_failure.empty()) {
     behind_failure_ = answer.behind_failure;
@@ -55,7 +54,7 @@ void GroupRun::add(const GroupReference::Verdict& verdict) {
 
 void GroupRun::add_failure(const std::string& moment, const Error& error) {
   if (!first_failure_) first_failure_ = error;
-  if (failed_.size() < kAnswersKept) failed_.emplace_back(moment, without_tags(error.message));
+  if (failed_.size() < kAnswersKept) failed_.emplace_back(moment, error.message);
 }
 
 void GroupRun::print(Context& context, const std::vector<UnreadFile>& unread) const {
@@ -99,7 +98,7 @@ void GroupRun::print_json(double latency_ms, const std::vector<UnreadFile>& unre
     printed["devices"].push_back({{"node", devices_[i]}, {"missing", missing_[i]}});
   for (const One& one : last_) {
     json missing = json::array();
-    for (const MissingNode& device : one.missing) missing.push_back({{"node", device.node}, {"why", without_tags(device.why)}});
+    for (const MissingNode& device : one.missing) missing.push_back({{"node", device.node}, {"why", device.why}});
     printed["answers"].push_back({{"moment", one.moment},
                                   {"exit", model_.exits[one.exit].output},
                                   {"class", one.best},
@@ -108,7 +107,7 @@ void GroupRun::print_json(double latency_ms, const std::vector<UnreadFile>& unre
                                   {"behind_failure", one.behind_failure.empty() ? json(nullptr) : json(one.behind_failure)},
                                   {"latency_ms", one.latency.count()}});
   }
-  for (const UnreadFile& file : unread) printed["unread"].push_back({{"file", file.file}, {"error", without_tags(file.why)}});
+  for (const UnreadFile& file : unread) printed["unread"].push_back({{"file", file.file}, {"error", file.why}});
   for (const auto& [moment, error] : failed_) printed["failed"].push_back({{"moment", moment}, {"error", error}});
   if (is_verified_) {
     printed["verified"] = is_right();

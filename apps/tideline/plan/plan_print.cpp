@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/report/table.h"
 #include "plan_page.h"
@@ -250,7 +249,7 @@ Status print_why_not(Context& context, const PlanAnswer& answer) {
   if (context.output != Output::kJson) return Error{ErrorCode::kInfeasible, message};
   context.exit_code = kExitInfeasible;
   fmt::print(stderr, "tideline: {}\n", printable(message, kMessageBytesMax));
-  fmt::print("{}\n", without_tags(plan_json(answer)));
+  fmt::print("{}\n", plan_json(answer));
   return {};
 }
 

@@ -241,7 +241,7 @@ Result<CheckedSchedule> decide_online(Context& context, const ScheduleOptions& o
   auto report = check_schedule(instance, answer.schedule.layers);
   if (!report)
     return Error{ErrorCode::kInternal,
-                 fmt::format("[schedule] the result of {} is invalid: {}", options.policy, report.error().message)};
+                 fmt::format("the result of {} is invalid: {}", options.policy, report.error().message)};
   answer.report = std::move(report).value();
   return answer;
 }
@@ -250,7 +250,7 @@ Result<CheckedSchedule> decide_offline(Context& context, const ScheduleOptions& 
   for (const std::string* given : {&options.history, &options.events})
     if (!given->empty())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[schedule] --history and --events are for online policies; {} is not one", options.policy)};
+                   fmt::format("--history and --events are for online policies; {} is not one", options.policy)};
   PolicyOptions policy{
       .seed = options.seed, .search_steps = options.steps, .threads = options.threads, .cancel = context.interrupted};
   policy.time_limit = std::chrono::duration_cast<std::chrono::nanoseconds>(std::chrono::duration<double>(options.time_limit_s));
@@ -286,7 +286,7 @@ void print_admitted(const ExtendedReport& report, std::size_t tasks, std::chrono
 
 Status run_extended(Context& context, const ScheduleOptions& options, const Instance& instance) {
   if (options.policy.starts_with("fixed"))
-    return Error{ErrorCode::kInvalidArgument, "[schedule] --model extended has no fixed k: its choices differ from task to task"};
+    return Error{ErrorCode::kInvalidArgument, "--model extended has no fixed k: its choices differ from task to task"};
   const ExtendedOptions extended{.cloud_gflop_s = options.cloud_gflop_s};
   TIDELINE_TRY(const Reduction reduction, reduce_extended(instance, extended));
   TIDELINE_TRY(CheckedSchedule answer,
@@ -300,7 +300,7 @@ Status run_extended(Context& context, const ScheduleOptions& options, const Inst
   const auto report = check_extended(instance, schedule);
   if (!report)
     return Error{ErrorCode::kInternal,
-                 fmt::format("[schedule] the result of {} is invalid: {}", options.policy, report.error().message)};
+                 fmt::format("the result of {} is invalid: {}", options.policy, report.error().message)};
   if (!options.out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.out, write_extended(schedule, instance.task_names)));
   if (context.output == Output::kJson) {
     fmt::print("{}", write_extended(schedule, instance.task_names));
@@ -317,10 +317,10 @@ Status run_extended(Context& context, const ScheduleOptions& options, const Inst
 
 Status run_queueing(Context& context, const ScheduleOptions& options, const Instance& instance) {
   if (options.policy.starts_with("fixed"))
-    return Error{ErrorCode::kInvalidArgument, "[schedule] --model queueing has no fixed k: its choices differ from task to task"};
+    return Error{ErrorCode::kInvalidArgument, "--model queueing has no fixed k: its choices differ from task to task"};
   if (!options.events.empty())
     return Error{ErrorCode::kInvalidArgument,
-                 "[schedule] --events works with --model paper and extended, not with --model queueing"};
+                 "--events works with --model paper and extended, not with --model queueing"};
   const QueueingOptions queueing{
       .arrivals = options.arrivals == "periodic" ? RequestArrivals::kPeriodic : RequestArrivals::kPoisson,
       .cloud_gflop_s = options.cloud_gflop_s,
@@ -339,7 +339,7 @@ Status run_queueing(Context& context, const ScheduleOptions& options, const Inst
   const auto report = check_queueing(instance, schedule);
   if (!report)
     return Error{ErrorCode::kInternal,
-                 fmt::format("[schedule] the result of {} is invalid: {}", options.policy, report.error().message)};
+                 fmt::format("the result of {} is invalid: {}", options.policy, report.error().message)};
   if (!options.out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.out, write_queueing(schedule, instance.task_names)));
   if (context.output == Output::kJson) {
     fmt::print("{}", write_queueing(schedule, instance.task_names));
@@ -380,9 +380,9 @@ Status run_generate(Context& context, const ScheduleOptions& options) {
   generator.kind = options.generate;
   generator.seed = options.seed;
   if (!options.models.empty() && generator.kind != "real")
-    return Error{ErrorCode::kInvalidArgument, "[schedule] --models needs --generate real"};
+    return Error{ErrorCode::kInvalidArgument, "--models needs --generate real"};
   if (options.models.empty() && options.compression != 1)
-    return Error{ErrorCode::kInvalidArgument, "[schedule] --compression needs --models"};
+    return Error{ErrorCode::kInvalidArgument, "--compression needs --models"};
   for (const std::string& path : options.models) {
     TIDELINE_TRY(const std::string text, read_source(path, limits::kConfigFileBytesMax));
     TIDELINE_TRY(TaskModel model, parse_inspected_model(text, source_name(path), options.compression));
@@ -391,7 +391,7 @@ Status run_generate(Context& context, const ScheduleOptions& options) {
   // More tasks leave the first ones as they are, so that what comes after them is a history of the same servers.
   if (options.skip_tasks > limits::kInstanceTasksMax || generator.tasks > limits::kInstanceTasksMax - options.skip_tasks)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[schedule] --tasks and --skip-tasks together must be at most {}", limits::kInstanceTasksMax)};
+                 fmt::format("--tasks and --skip-tasks together must be at most {}", limits::kInstanceTasksMax)};
   generator.tasks += options.skip_tasks;
   TIDELINE_TRY(Instance instance, generate_instance(generator));
   if (options.skip_tasks > 0) instance = slice_tasks(instance, options.skip_tasks, instance.tasks.size() - options.skip_tasks);
@@ -411,7 +411,7 @@ Status run_generate(Context& context, const ScheduleOptions& options) {
 
 Status run_from_profiles(const ScheduleOptions& options) {
   if (options.cluster.empty() || options.out.empty())
-    return Error{ErrorCode::kInvalidArgument, "[schedule] --from-profiles needs --cluster FILE (the edge nodes) and --out FILE"};
+    return Error{ErrorCode::kInvalidArgument, "--from-profiles needs --cluster FILE (the edge nodes) and --out FILE"};
   std::vector<Profile> profiles;
   for (const std::string& path : options.profiles) {
     TIDELINE_TRY(const std::string text, read_source(path, limits::kConfigFileBytesMax));
@@ -450,7 +450,7 @@ Status print_certificate(Context& context, const std::string& policy, std::strin
 Status run_certify(Context& context, const ScheduleOptions& options) {
   if (options.instance.empty())
     return Error{ErrorCode::kInvalidArgument,
-                 "[schedule] --certify RESULT needs --instance FILE, the instance that the result is for"};
+                 "--certify RESULT needs --instance FILE, the instance that the result is for"};
   TIDELINE_TRY(const Instance instance, load_instance(options.instance));
   TIDELINE_TRY(const std::string text, read_source(options.certify, limits::kInstanceFileBytesMax));
   if (is_queueing_result(text)) {
@@ -473,13 +473,13 @@ Status run_certify(Context& context, const ScheduleOptions& options) {
 
 Status run(Context& context, const ScheduleOptions& options) {
   if (is_csv(context) && options.file.empty())
-    return Error{ErrorCode::kInvalidArgument, "[schedule] -o csv prints a schedule's tasks: give an instance FILE to schedule"};
+    return Error{ErrorCode::kInvalidArgument, "-o csv prints a schedule's tasks: give an instance FILE to schedule"};
   const unsigned asked =
       (options.file.empty() ? 0u : unsigned{kSchedules}) | (options.generate.empty() ? 0u : unsigned{kGenerates}) |
       (options.profiles.empty() ? 0u : unsigned{kMeasured}) | (options.certify.empty() ? 0u : unsigned{kCertifies});
   if (!std::has_single_bit(asked))
     return Error{ErrorCode::kInvalidArgument,
-                 "[schedule] give one of: an instance FILE to schedule, --generate KIND, --from-profiles FILE..., or --certify "
+                 "give one of: an instance FILE to schedule, --generate KIND, --from-profiles FILE..., or --certify "
                  "RESULT; see tideline schedule --help"};
   note_unused(context, options, static_cast<Mode>(asked));
   switch (static_cast<Mode>(asked)) {

@@ -10,7 +10,6 @@
 #include <nlohmann/json.hpp>
 
 #include "control/api/advice.h"
-#include "core/base/module_tags.h"
 #include "core/base/statistics.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -187,16 +186,16 @@ nlohmann::json to_json(const RunReport& report, const std::string& emulation, co
       json["switches"].push_back({{"at_ms", one.at.count()},
                                   {"from", one.from},
                                   {"to", one.to},
-                                  {"why", without_tags(one.why)},
+                                  {"why", one.why},
                                   {"downtime_ms", one.downtime.count()}});
     json["retries"] = report.adaptation->retries;
     json["hedges"] = report.adaptation->hedges;
     json["failed"] = report.failed;
   }
   json["made_up_inputs"] = report.made_up_inputs;
-  json["notes"] = without_tags(report.notes);
+  json["notes"] = report.notes;
   json["unread"] = nlohmann::json::array();
-  for (const UnreadFile& file : report.unread) json["unread"].push_back({{"file", file.file}, {"error", without_tags(file.why)}});
+  for (const UnreadFile& file : report.unread) json["unread"].push_back({{"file", file.file}, {"error", file.why}});
   const std::vector<StageReport>& shape = report.stages();
   const Typical typical(report);
   json["inject_ms"] = typical.mean(&RunAnswer::inject);
@@ -493,7 +492,7 @@ void print_switches(const RunReport& report) {
              report.failed);
   if (adaptation.hedges > 0) fmt::print("hedges: {}\n", adaptation.hedges);
   for (const adapt::Switch& one : adaptation.switches)
-    fmt::print("  {:7.1f} s  {}: {}\n", one.at.count() / 1e3, one.to, printable(without_tags(one.why), kMessageBytesMax));
+    fmt::print("  {:7.1f} s  {}: {}\n", one.at.count() / 1e3, one.to, printable(one.why, kMessageBytesMax));
 }
 
 // "12 of 20 requests", "12 requests".
@@ -525,7 +524,7 @@ void print_run_notes(const Context& context, const RunReport& report) {
                printable(report.ended->message, kMessageBytesMax));
   if (report.last_failure)
     fmt::print(stderr, "tideline: {} request{} failed, the last one with: {}\n", report.failed, report.failed == 1 ? "" : "s",
-               printable(without_tags(report.last_failure->message), kMessageBytesMax));
+               printable(report.last_failure->message, kMessageBytesMax));
   for (const UnreadFile& file : report.unread)
     fmt::print(stderr, "tideline: skipped {}\n", printable(file.why, kMessageBytesMax));
   if (!report.unread.empty())

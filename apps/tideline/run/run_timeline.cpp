@@ -6,7 +6,6 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "core/base/module_tags.h"
 #include "core/base/statistics.h"
 #include "core/report/timeline_figure.h"
 #include "planning/choose/layer_text.h"
@@ -213,7 +212,7 @@ void add_timeline(const RunReport& report, const Replay& replay, const Cluster& 
   page.heading("Why the placement changed");
   report::Table table({{"time", "at_s"}, {"new plan", "to", report::Table::kLeft}, {"reason", "why", report::Table::kLeft}});
   for (const adapt::Switch& one : report.adaptation->switches)
-    table.add({fmt::format("{:.1f} s", timeline_seconds(one.at)), one.to, without_tags(one.why)});
+    table.add({fmt::format("{:.1f} s", timeline_seconds(one.at)), one.to, one.why});
   page.table(table);
 }
 

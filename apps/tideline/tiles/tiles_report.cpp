@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/report/table.h"
 
@@ -52,7 +51,7 @@ void TilesReport::add(const InferResponse& response) {
     sum_.nodes[i].tiles += last_.nodes[i].tiles;
     sum_.nodes[i].busy += last_.nodes[i].busy;
     for (const MissingNode& missing : response.missing)
-      if (missing.node == last_.nodes[i].node) failures_[i] = without_tags(missing.why);
+      if (missing.node == last_.nodes[i].node) failures_[i] = missing.why;
   }
   if (!kept_.next(latencies_ms_, divided_ms_, neurons_ms_)) return;
   Millis in_neurons{0};

@@ -43,7 +43,7 @@ class SourceRuns {
     threads.reserve(runs.size());
     for (TileSourceRun& each : runs)
       if (!guarded("starting a source", [&] { threads.emplace_back([&] { run_one(each, settings); }); })) {
-        fail({ErrorCode::kOverloaded, "[tiles] out of memory or threads"});
+        fail({ErrorCode::kOverloaded, "out of memory or threads"});
         warm_.count_down();
       }
     threads.clear();
@@ -61,7 +61,7 @@ class SourceRuns {
       run.began = std::chrono::steady_clock::now();
     };
     settings.observe = [&run](const InferResponse& response) { run.add(response); };
-    Result<RunReport> report = Error{ErrorCode::kOverloaded, "[tiles] out of memory or threads"};
+    Result<RunReport> report = Error{ErrorCode::kOverloaded, "out of memory or threads"};
     guarded("running a source", [&] {
       PlanAnswer chosen;
       chosen.plan = make_tiled_plan(run.tiling, run.cluster, task_.loaded.chain.model_sha256, shape_of(task_.loaded.chain));

@@ -8,7 +8,6 @@
 
 #include "control/api/found_config.h"
 #include "core/base/limits.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/writable.h"
@@ -73,7 +72,7 @@ void print_head_json(const train::NewHead& made, const train::NewHeadFiles& file
           .emplace_back(head_counts_json(node.images))
           .update({{"left_out", node.left_out}, {"finished", node.has_finished}});
   }
-  for (const LeftOut& file : made.left_out) json["left_out"].push_back({{"file", file.name}, {"why", without_tags(file.why)}});
+  for (const LeftOut& file : made.left_out) json["left_out"].push_back({{"file", file.name}, {"why", file.why}});
   fmt::print("{}\n", json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 

@@ -7,7 +7,6 @@
 #include <openssl/x509.h>
 #include <nlohmann/json.hpp>
 
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/platform/wall_time.h"
 #include "net/authority/authority.h"
@@ -58,7 +57,7 @@ nlohmann::json certificate_json(X509& certificate) {
   else if (X509_self_signed(&certificate, 0) == 1)
     document["kind"] = "root certificate";
   else
-    document["problem"] = without_tags(identity.error().message);
+    document["problem"] = identity.error().message;
   return document;
 }
 
@@ -76,7 +75,7 @@ Status show_trust_folder(const Context& context, const std::string& folder) {
     document["revocations_as_of"] = time_json(*signed_at);
   if (const Status accepted = credentials->check(); !accepted) {
     if (document["state"] == "valid") document["state"] = "not accepted";
-    document["problem"] = without_tags(accepted.error().message);
+    document["problem"] = accepted.error().message;
   }
   print_trust_fields(context, document);
   return {};

@@ -13,7 +13,7 @@ namespace tideline {
 
 Result<PlanReply> ask_plan(const PlanQuery& query, const Control& control) {
   if (query.model.empty() && !(query.shapes.empty() && query.sample.empty()))
-    return Error{ErrorCode::kInvalidArgument, "[plan] shapes and sample need a model"};
+    return Error{ErrorCode::kInvalidArgument, "shapes and sample need a model"};
   if (query.model.empty() || query.cluster.empty() || !query.table.empty()) return ask_plan_of_files(query, control);
   PlanQuery resolved = query;
   TIDELINE_CHECK_OK(hub::resolve_in_place(resolved.model, control));

@@ -50,7 +50,7 @@ class UnsavedProfiles {
  public:
   Status add(const std::string& file, std::string_view text) {
     Descriptor memory(::memfd_create("profile", MFD_CLOEXEC));
-    if (!memory) return Error{ErrorCode::kOverloaded, "[profiles] out of memory or file descriptors"};
+    if (!memory) return Error{ErrorCode::kOverloaded, "out of memory or file descriptors"};
     TIDELINE_CHECK_OK(write_file_atomic(path_of(memory), text));
     const std::lock_guard lock(mutex_);
     // An earlier version may still have readers.

@@ -131,7 +131,7 @@ class Asking {
     } catch (const std::system_error&) {
       report_exception("starting a profiling thread");
       // Those that there are do the others' work.
-      if (threads.empty()) return Error{ErrorCode::kOverloaded, "[profiles] cannot start a thread to profile the nodes"};
+      if (threads.empty()) return Error{ErrorCode::kOverloaded, "cannot start a thread to profile the nodes"};
     }
     while (done < threads.size()) {
       report(control);
@@ -183,7 +183,7 @@ class Asking {
       found.is_silent = is_silent_[i] != 0;
       if (!found.error && found.note.empty()) compare_settings(i);
     } catch (const std::exception& error) {
-      found.error = Error{ErrorCode::kOverloaded, fmt::format("[profiles] {}", error.what())};
+      found.error = Error{ErrorCode::kOverloaded, std::string(error.what())};
     }
     say(i, 100, false);
   }

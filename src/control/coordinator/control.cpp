@@ -6,10 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/base/json.h"
 #include "core/base/limits.h"
-#include "core/base/module_tags.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 
@@ -24,9 +23,9 @@ constexpr const char* kWhere = "the request";
 Result<ControlRequest> parse_control(std::string_view line) {
   if (line.size() > limits::kControlLineBytesMax)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] the request has {} bytes; the limit is {}", line.size(), limits::kControlLineBytesMax)};
+                 fmt::format("the request has {} bytes; the limit is {}", line.size(), limits::kControlLineBytesMax)};
   TIDELINE_TRY(const nlohmann::json document, parse_json(line, kWhere));
-  if (!document.is_object()) return Error{ErrorCode::kInvalidArgument, "[fleet] a request must be a JSON object"};
+  if (!document.is_object()) return Error{ErrorCode::kInvalidArgument, "a request must be a JSON object"};
   JsonMap map(document, kWhere, "");
   TIDELINE_TRY(const std::string command, map.text("command"));
   const auto known = std::find(kCommandNames.begin(), kCommandNames.end(), command);
@@ -80,14 +79,14 @@ std::string write_control(const ControlRequest& request) {
 
 std::string write_answer(const Result<std::string>& result) {
   // The result is JSON already, and may be large.
-  if (result) return "{\"ok\":true,\"result\":" + without_tags(*result) + "}";
+  if (result) return "{\"ok\":true,\"result\":" + *result + "}";
   return nlohmann::json{
-      {"ok", false}, {"code", static_cast<int>(result.error().code)}, {"message", without_tags(result.error().message)}}
+      {"ok", false}, {"code", static_cast<int>(result.error().code)}, {"message", result.error().message}}
       .dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
 }
 
 Result<std::string> parse_answer(std::string_view line) {
-  const Error wrong{ErrorCode::kCorrupt, "[fleet] the process at the control socket is not a coordinator of this version"};
+  const Error wrong{ErrorCode::kCorrupt, "the process at the control socket is not a coordinator of this version"};
   const auto document = nlohmann::ordered_json::parse(line, nullptr, false);
   if (!document.is_object() || !document.contains("ok") || !document["ok"].is_boolean()) return wrong;
   if (document["ok"].get<bool>()) {

@@ -20,7 +20,7 @@ constexpr std::chrono::microseconds kRoundPausePerTask{100};
 // For the same reason, a larger fleet shows a change with its next snapshot, or when the status is requested.
 constexpr std::size_t kPromptViewTasksMax = 64;
 
-Error request_overload() { return {ErrorCode::kOverloaded, "[fleet] out of memory or threads; try again later"}; }
+Error request_overload() { return {ErrorCode::kOverloaded, "out of memory or threads; try again later"}; }
 
 std::future<std::string> ready_reply(const Result<std::string>& reply) {
   std::promise<std::string> promise;
@@ -59,7 +59,7 @@ Result<std::unique_ptr<Coordinator>> Coordinator::start(CoordinatorSetup setup, 
       } while (self->run_round());
     });
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[fleet] cannot start a thread for the coordinator"};
+    return Error{ErrorCode::kOverloaded, "cannot start a thread for the coordinator"};
   }
   return coordinator;
 }
@@ -165,7 +165,7 @@ std::future<std::string> Coordinator::answer(std::string_view line) {
       case ControlCommand::kReload: break;
     }
     // Only the owner of a coordinator can load files. It calls reload().
-    return ready_reply(Error{ErrorCode::kUnsupported, "[fleet] this coordinator cannot reload its files"});
+    return ready_reply(Error{ErrorCode::kUnsupported, "this coordinator cannot reload its files"});
   } catch (const std::exception&) {
     report_exception("reading a control request");
     return ready_reply(request_overload());
@@ -179,7 +179,7 @@ Result<std::string> Coordinator::reload(CoordinatorSetup next, const CancelToken
   std::future<std::string> reply = enqueue(make_reload(std::move(next), std::move(models)));
   if (is_stepped_) step(false);
   while (reply.wait_for(kRoundPeriod) != std::future_status::ready)
-    if (cancel.cancelled() || failure()) return Error{ErrorCode::kCancelled, "[fleet] the coordinator is stopping"};
+    if (cancel.cancelled() || failure()) return Error{ErrorCode::kCancelled, "the coordinator is stopping"};
   return parse_answer(reply.get());
 }
 

@@ -3,7 +3,7 @@
 
 #include <gmock/gmock.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/platform/temp_folder.h"
 #include "models/zoo/zoo.h"
 #include "net/transport/tls.h"
@@ -103,7 +103,7 @@ TEST_F(CoordinatorTest, AFailedDeploymentShowsItsReasonAndIsRetriedByTheClock) {
 }
 
 TEST_F(CoordinatorTest, APlanAvoidsANodeThatIsTooOld) {
-  host_->refusal = received_error(ErrorCode::kUnsupported, "node gw1: [client] node 'cloud' is too old for this configuration");
+  host_->refusal = received_error(ErrorCode::kUnsupported, "node gw1: node 'cloud' is too old for this configuration");
   start();
   ASSERT_TRUE(becomes([&] { return door().runs(); }, std::chrono::milliseconds(100)));
   EXPECT_FALSE(host_->uses_cloud);

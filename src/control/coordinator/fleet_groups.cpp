@@ -40,7 +40,7 @@ Result<FleetGroups> take_groups_apart(Fleet& fleet, const std::string& folder, c
       if (!model.input.empty())
         return Error{
             ErrorCode::kInvalidArgument,
-            fmt::format("[fleet] model '{}' has an `input`, but the devices of task '{}' read their own cameras: remove it",
+            fmt::format("model '{}' has an `input`, but the devices of task '{}' read their own cameras: remove it",
                         model.name, task.name)};
       auto group = take_group_apart(model, folder, control);
       if (!group) return with_context(group.error(), fmt::format("task '{}'", task.name));
@@ -48,7 +48,7 @@ Result<FleetGroups> take_groups_apart(Fleet& fleet, const std::string& folder, c
     }
     const std::size_t made_for = groups.at(task.model).model->devices.size();
     if (made_for != task.devices.size())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' has {} devices, but model '{}' expects {}",
+      return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}' has {} devices, but model '{}' expects {}",
                                                             task.name, task.devices.size(), model.name, made_for)};
   }
   std::set<std::size_t> checked;
@@ -61,7 +61,7 @@ Result<FleetGroups> take_groups_apart(Fleet& fleet, const std::string& folder, c
 
 Error lacks_devices(const Fleet& fleet, const FleetTask& task) {
   return {ErrorCode::kInvalidArgument,
-          fmt::format("[fleet] model '{}' is a multi-view model, but task '{}' lists no devices: add devices: [..], or use "
+          fmt::format("model '{}' is a multi-view model, but task '{}' lists no devices: add devices: [..], or use "
                       "`tideline multiview`",
                       fleet.models[task.model].name, task.name)};
 }

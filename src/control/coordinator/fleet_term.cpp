@@ -56,7 +56,7 @@ Status FleetTerm::renew(const std::string& node, Peer& peer, const Patience& pat
     }
     refusing_term_ = std::max(refusing_term_, held->term);
     superseded_ = Error{ErrorCode::kOverloaded,
-                        fmt::format("[fleet] another coordinator has taken over this fleet: node '{}' is at term {}, and this "
+                        fmt::format("another coordinator has taken over this fleet: node '{}' is at term {}, and this "
                                     "coordinator has term {}. It stops; starting it again takes the fleet back",
                                     node, held->term, request.claim->term)};
   }

@@ -91,7 +91,7 @@ Status GroupCameras::deploy(std::size_t /*source*/, const CameraRoutes& routes, 
   try {
     thread_ = std::thread([this, chosen = std::move(chosen), seen = std::move(seen), stop] { work(chosen, seen, stop); });
   } catch (const std::system_error& error) {
-    return Error{ErrorCode::kOverloaded, fmt::format("[fleet] cannot start a thread for a group of devices: {}", error.what())};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot start a thread for a group of devices: {}", error.what())};
   }
   return {};
 }

@@ -60,7 +60,7 @@ std::string Latencies::text() const {
 
 Result<Latencies> Latencies::parse(std::string_view text) {
   Latencies parsed;
-  const Error wrong{ErrorCode::kCorrupt, "[fleet] a stored list of latencies is damaged"};
+  const Error wrong{ErrorCode::kCorrupt, "a stored list of latencies is damaged"};
   const char* at = text.data();
   const char* const end = text.data() + text.size();
   while (at != end) {

@@ -10,7 +10,7 @@
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/route_terms.h"
 #include "control/coordinator/stream_sinks.h"
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -299,12 +299,12 @@ NodeCameras::~NodeCameras() {
 Status NodeCameras::check(const FleetTask& task, const LoadedModel& loaded) {
   const Chain& chain = loaded.chain;
   const auto wrong = [&](std::string_view why) {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' reads camera frames, but {}", task.name, why)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}' reads camera frames, but {}", task.name, why)};
   };
   Status fits;
   if (task.then) fits = cascade::check_first_model(loaded, task.then->crops);
   if (task.frames.is_cropped_on_node) fits = cascade::check_second_model(loaded);
-  if (!fits) return with_context(fits.error(), fmt::format("[fleet] task '{}'", task.name));
+  if (!fits) return with_context(fits.error(), fmt::format("task '{}'", task.name));
   if (chain.signal) return {};
   if (!picture_tensor(chain)) return wrong("its model does not accept images: give the model a `config` with an input section");
   if (chain.input->batch > 1) return wrong(fmt::format("its model takes {} at a time: set batch: 1", chain.input->batch));
@@ -316,7 +316,7 @@ Result<std::shared_ptr<NodeCameras>> NodeCameras::make(Setup setup) {
   if (const auto& parts = setup.inputs.private_parts;
       parts && parts->model.server && parts->weights_bytes > HostedPrivate::kTrialWeightsBytesMax)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] task '{}': a trial sends at most {} of weights through the camera's node: "
+                 fmt::format("task '{}': a trial sends at most {} of weights through the camera's node: "
                              "use the public file of `tideline plan --private`",
                              setup.task.name, format_bytes(HostedPrivate::kTrialWeightsBytesMax))};
   std::shared_ptr<NodeCameras> cameras(new NodeCameras(std::move(setup)));

@@ -98,7 +98,7 @@ Status NodeWatch::add(const WatchedWay& way) {
   Watched& added = *watched_.emplace(way, std::move(watched)).first->second;
   if (is_stepped_ || schedule(added, way, Nanos(0))) return {};
   watched_.erase(way);
-  return Error{ErrorCode::kOverloaded, "[fleet] cannot start a thread to monitor the nodes"};
+  return Error{ErrorCode::kOverloaded, "cannot start a thread to monitor the nodes"};
 }
 
 void NodeWatch::probe_all() {

@@ -83,7 +83,7 @@ std::optional<Error> PlanCosts::failure_for(const FleetTask& task) {
   for (const auto& [model, node] : requested_) {
     if (!awaited.contains(node) || !may_run_model(fleet_, task, model)) continue;
     if (auto failure = failure_of(model, node))
-      return with_context(std::move(*failure), fmt::format("[fleet] model '{}'", fleet_.models[model].name));
+      return with_context(std::move(*failure), fmt::format("model '{}'", fleet_.models[model].name));
   }
   return std::nullopt;
 }

@@ -43,7 +43,7 @@ Result<ResultFormat> parse_result_format(std::string_view text) {
     return format_in(json);
   } catch (const nlohmann::json::exception& exception) {
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] the stored result format is damaged: {}", printable(exception.what(), 200))};
+                 fmt::format("the stored result format is damaged: {}", printable(exception.what(), 200))};
   }
 }
 

@@ -12,7 +12,6 @@
 #include <fmt/ranges.h>
 
 #include "control/coordinator/coordinator_setup.h"
-#include "core/base/error_phrases.h"
 #include "core/base/limits.h"
 #include "core/base/refusals.h"
 #include "node/daemon/shares.h"
@@ -229,7 +228,7 @@ class Site {
         return received_error(code, fmt::format("node {}: {}", name, why));
       };
       if (!node.is_up || (index == kCloud && is_server_silent())) return Error{ErrorCode::kDisconnected, "no connection"};
-      if (node.is_store_full && !server_has_model()) return refusal(ErrorCode::kOverloaded, "[store] the disk is full");
+      if (node.is_store_full && !server_has_model()) return refusal(ErrorCode::kOverloaded, "the disk is full");
       if (node.refusal && shares) return refusal(*node.refusal, "it refuses");
       if (!shares || !shares->contains(name)) continue;
       const auto booked = book_of(index).book({.account = account, .session = wire::new_session_in(account)}, shares->at(name));

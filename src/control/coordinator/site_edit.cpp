@@ -140,7 +140,7 @@ Status check_task_count(const std::vector<ListedTask>& tasks) {
   if (tasks.size() <= limits::kCoordinatedTasksMax) return {};
   return Error{
       ErrorCode::kInvalidArgument,
-      fmt::format("[fleet] one coordinator supervises at most {} tasks, found {}: split the site between several coordinators",
+      fmt::format("one coordinator supervises at most {} tasks, found {}: split the site between several coordinators",
                   limits::kCoordinatedTasksMax, tasks.size())};
 }
 

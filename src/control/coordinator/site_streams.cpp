@@ -169,7 +169,7 @@ Status SiteStreams::wake(std::size_t node) {
     at.thread = std::thread([this, node] { work(node); });
   } catch (const std::system_error& error) {
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[fleet] cannot start a thread for node '{}': {}", name_of(node), error.what())};
+                 fmt::format("cannot start a thread for node '{}': {}", name_of(node), error.what())};
   }
   return {};
 }
@@ -275,7 +275,7 @@ Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPiece
     const auto found = site(node).streams.find(stream.id);
     if (found != site(node).streams.end()) own = found->second;
   }
-  const Error removed{ErrorCode::kCancelled, "[fleet] the task has been removed"};
+  const Error removed{ErrorCode::kCancelled, "the task has been removed"};
   if (!own) return removed;
   const std::lock_guard saying(own->saying);
   std::string format;
@@ -702,7 +702,7 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
   bool is_any_there = false;
   for (const wire::StreamNews::Stream& told : reading->news.streams) {
     if (told.index >= poll.streams.size())
-      return Error{ErrorCode::kCorrupt, "[fleet] a node reports a stream that was not requested"};
+      return Error{ErrorCode::kCorrupt, "a node reports a stream that was not requested"};
     Stream* const stream = poll.streams[told.index].get();
     for (const wire::StreamAnswer& answer : told.answers) {
       const std::uint64_t bytes = wire::payload_bytes_of(answer);

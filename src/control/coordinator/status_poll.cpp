@@ -36,7 +36,7 @@ Status StatusPoll::request() {
 Result<std::optional<wire::NodeStatus>> StatusPoll::take() {
   const std::optional<wire::NodeStatus> pending;
   const SteadyTime now = std::chrono::steady_clock::now();
-  if (now > overdue_at_) return Error{ErrorCode::kDeadlineExceeded, "[fleet] a node has not responded to a status poll"};
+  if (now > overdue_at_) return Error{ErrorCode::kDeadlineExceeded, "a node has not responded to a status poll"};
   const auto frame = channel_->receive(now);
   if (!frame && frame.error().code == ErrorCode::kDeadlineExceeded) return pending;
   TIDELINE_CHECK_OK(frame);

@@ -57,7 +57,7 @@ Error state_error(const std::string& path, const Error& error) {
   switch (error.code) {
     case ErrorCode::kOverloaded:
       return {error.code,
-              fmt::format("[fleet] another coordinator is using the state file {}: stop it with `tideline fleet down`", path)};
+              fmt::format("another coordinator is using the state file {}: stop it with `tideline fleet down`", path)};
     case ErrorCode::kNotFound: return error;
     default:
       return {ErrorCode::kInvalidArgument,
@@ -388,7 +388,7 @@ Status FleetStore::save(const StoredFleet& fleet) {
   if (!database_ || !database_->is_in_place()) {
     std::error_code unknown;
     if (database_ && std::filesystem::exists(std::filesystem::symlink_status(path_, unknown)))
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] the state file {} was replaced while the coordinator was "
+      return Error{ErrorCode::kInvalidArgument, fmt::format("the state file {} was replaced while the coordinator was "
                                                             "running: restore the original, or delete the new file",
                                                             path_)};
     if (const Status connected = connect(); !connected) return state_error(path_, connected.error());

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "net/wire/group_sinks.h"
 #include "net/wire/zone_stays.h"
 #include "runtime/events/stream_format.h"

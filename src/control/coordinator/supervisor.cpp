@@ -38,7 +38,7 @@ Status Supervisor::check_setup(const CoordinatorSetup& setup) const {
   if (setup.plan.model == FleetModelKind::kQueueing && setup.plan.policy != kAllEdge && setup.plan.policy != kAllCloud)
     return check_online_policy(setup.plan.policy, setup.fleet.cluster, setup.fleet.tasks);
   return Error{ErrorCode::kInvalidArgument,
-               "[fleet] `fleet up` requires `model: queueing` and a policy other than all-edge and all-cloud, which are for "
+               "`fleet up` requires `model: queueing` and a policy other than all-edge and all-cloud, which are for "
                "comparisons only"};
 }
 

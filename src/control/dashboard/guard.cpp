@@ -32,7 +32,7 @@ Result<std::string> parse_public_path(std::string_view path) {
   if (path.ends_with('/')) path.remove_suffix(1);
   if (path.empty()) return std::string();
   const auto invalid = [](std::string_view why) {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[page] --dashboard-url: {}", why)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("--dashboard-url: {}", why)};
   };
   if (path.size() > kPublicPathBytesMax || !has_only(path, "-_/") || path.ends_with('/') ||
       path.find("//") != std::string_view::npos)
@@ -48,7 +48,7 @@ Result<std::string> parse_embedder(std::string_view text) {
   // A Content-Security-Policy cannot name an IPv6 address, and other signs would change its meaning.
   if (url && has_only(url->host, "-.")) return url->origin;
   return Error{ErrorCode::kInvalidArgument,
-               "[page] --dashboard-embed: expected origins such as https://home.example.org:8123, each with a host name or an "
+               "--dashboard-embed: expected origins such as https://home.example.org:8123, each with a host name or an "
                "IPv4 address, and without a path, login or wildcard"};
 }
 
@@ -61,13 +61,13 @@ Result<Exposure> parse_exposure(std::string_view url, std::string_view embedders
     // A password may contain a slash, and must not be shown as a part of the host.
     const bool has_parts = scheme_end != std::string_view::npos && url.find('@') == std::string_view::npos;
     const std::size_t path_at = has_parts ? std::min(url.find('/', scheme_end + 3), url.size()) : url.size();
-    TIDELINE_TRY(exposure.proxy, http::parse_public_url(url.substr(0, path_at), "[page] --dashboard-url"));
+    TIDELINE_TRY(exposure.proxy, http::parse_public_url(url.substr(0, path_at), "--dashboard-url"));
     TIDELINE_TRY(exposure.path, parse_public_path(url.substr(path_at)));
   }
   if (embedders.empty()) return exposure;
   for (const std::string& origin : split(embedders, ',')) {
     if (exposure.embedders.size() == kEmbeddersMax)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[page] --dashboard-embed: at most {} origins", kEmbeddersMax)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("--dashboard-embed: at most {} origins", kEmbeddersMax)};
     TIDELINE_TRY(exposure.embedders.emplace_back(), parse_embedder(origin));
   }
   return exposure;

@@ -9,7 +9,6 @@
 
 #include "control/coordinator/site_edit.h"
 #include "control/dashboard/limits.h"
-#include "core/base/module_tags.h"
 #include "planning/fleet/site_schedule.h"
 
 namespace tideline::page {
@@ -26,7 +25,7 @@ Json rounded(double value) {
 }
 
 void set_text(Json& json, const char* key, const std::string& text) {
-  if (!text.empty()) json[key] = without_tags(text);
+  if (!text.empty()) json[key] = text;
 }
 
 class SiteWriter {
@@ -64,7 +63,7 @@ class SiteWriter {
       (each.node.empty() ? json : json["nodes"][each.node])["certificate"] = {
           {"expiry_ms", 1000 * each.expiry.time_since_epoch().count()}, {"expires_soon", each.expires_soon}};
     for (const PageEvent& event : events)
-      json["events"][std::to_string(event.number)] = {{"time_ms", event.time_ms}, {"text", without_tags(event.text)}};
+      json["events"][std::to_string(event.number)] = {{"time_ms", event.time_ms}, {"text", event.text}};
     return json;
   }
 
@@ -146,7 +145,7 @@ class SiteWriter {
               {"recent", {task.recent.requests, task.recent.late, task.recent.dropped, task.recent.failed}},
               {"past", Json::object()}};
     set_text(json, "why", task.why);
-    if (!task.notes.empty()) json["notes"] = without_tags(task.notes);
+    if (!task.notes.empty()) json["notes"] = task.notes;
     if (view_.stored)
       if (const auto lost = view_.stored->lost.find(task.task.name); lost != view_.stored->lost.end() && lost->second > 0)
         json["lost"] = lost->second;

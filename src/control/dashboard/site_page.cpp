@@ -17,7 +17,6 @@
 #include "control/dashboard/visit_routes.h"
 #include "core/base/address.h"
 #include "core/base/guard.h"
-#include "core/base/module_tags.h"
 #include "core/platform/host.h"
 #include "core/platform/wall_time.h"
 #include "net/http/form.h"
@@ -98,7 +97,7 @@ Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, Sho
         return page;
       }
       if (!address.empty() || server.error().code != ErrorCode::kOverloaded || wanted.port == 0)
-        return with_context(server.error(), "[page] --dashboard");
+        return with_context(server.error(), "--dashboard");
     }
     wanted.port = tried < kPortsTried ? static_cast<std::uint16_t>(wanted.port + 1) : 0;
   }
@@ -193,7 +192,7 @@ nlohmann::json SitePage::state_now() {
   if (!history_) return state;
   const VisitHistory::Summary visits = history_->summary();
   state["visits"] = {{"revision", visits.revision}, {"lost", visits.lost}};
-  if (!visits.error.empty()) state["visits"]["error"] = without_tags(visits.error);
+  if (!visits.error.empty()) state["visits"]["error"] = visits.error;
   return state;
 }
 

@@ -10,7 +10,6 @@
 
 #include "core/base/json.h"
 #include "core/base/limits.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "planning/fleet/site_schedule.h"
 #include "planning/fleet/task_variants.h"
@@ -25,7 +24,7 @@ constexpr std::chrono::milliseconds kSearch{50};
 constexpr double kMbitMost = 1e6;
 constexpr double kFasterMost = 1e3;
 
-Error wrong(std::string message) { return {ErrorCode::kInvalidArgument, "[page] " + std::move(message)}; }
+Error wrong(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 // Calls set(name, value) for each entry of that object of the question.
 template <typename Set>
@@ -82,7 +81,7 @@ Result<Json> plan_json(const fleet::Fleet& fleet, const fleet::FleetProfiles& pr
     if (why->second.empty())
       possible.tasks.push_back(task);
     else
-      tasks[task.name] = {{"why", without_tags(why->second)}};
+      tasks[task.name] = {{"why", why->second}};
   }
   Json reserved = Json::object();
   std::uint32_t fit = 0;
@@ -93,7 +92,7 @@ Result<Json> plan_json(const fleet::Fleet& fleet, const fleet::FleetProfiles& pr
       const fleet::FleetTaskPlan& task = plan.tasks[j];
       Json& json = tasks[possible.tasks[j].name];
       if (!task.admitted) {
-        json["why"] = without_tags(task.why);
+        json["why"] = task.why;
         continue;
       }
       json["cut"] = task.cut;
@@ -119,12 +118,12 @@ Result<std::string> WhatIf::ask(std::string_view question, std::vector<fleet::Fl
   options.cancel = CancelToken();
   {
     const std::lock_guard lock(cancel_mutex_);
-    if (is_over_) return Error{ErrorCode::kCancelled, "[page] the fleet has stopped"};
+    if (is_over_) return Error{ErrorCode::kCancelled, "the fleet has stopped"};
     newest_.cancel();
     newest_ = options.cancel;
   }
   const std::lock_guard lock(mutex_);
-  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[page] superseded by a newer request"};
+  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "superseded by a newer request"};
   const auto begin = std::chrono::steady_clock::now();
   fleet::Fleet changed = site_;
   changed.tasks = tasks;

@@ -6,7 +6,6 @@
 
 #include "control/doctor/doctor.h"
 #include "core/base/error_kinds.h"
-#include "core/base/module_tags.h"
 
 namespace tideline::doctor {
 
@@ -19,7 +18,7 @@ struct Examination {
   bool is_own_certificate_valid = true;
 
   void add(Severity severity, Check check, std::string_view subject, std::string_view message, std::string_view fix) {
-    report.findings.push_back({severity, check, std::string(subject), without_tags(message), without_tags(fix)});
+    report.findings.push_back({severity, check, std::string(subject), message, fix});
   }
   // For a message of the form "cause; fix". `fix` serves where it names none.
   void add_advice(Severity severity, Check check, std::string_view subject, std::string_view message, std::string fix);

@@ -59,11 +59,11 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
   for (std::size_t i = 0; local.image_input() && i < local.inputs().size(); ++i)
     if (const TensorSpec& spec = local.inputs()[i]; i != *local.image_input() && !is_size_input(spec))
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[frigate] Frigate sends no value for the input '{}'", printable(spec.name))};
+                   fmt::format("Frigate sends no value for the input '{}'", printable(spec.name))};
   if (options.task.choice.max_loss) {
     if (!local.image_input())
       return Error{ErrorCode::kUnsupported,
-                   "[frigate] --max-loss needs a model.yaml with an `input` section: run `tideline init`"};
+                   "--max-loss needs a model.yaml with an `input` section: run `tideline init`"};
     TIDELINE_TRY(folder, TempFolder::make("tideline-detector"));
     // Requests are uncompressed, so the usual JPEG as the sample would hide what a codec saves.
     model.input = folder->path() + "/sample.png";
@@ -135,7 +135,7 @@ Result<Detector::Found> Detector::detect(const Frame& frame, const CancelToken& 
     TIDELINE_TRY(answer, local_.run(inputs, cancel));
   }
   const std::vector<Detection>* const boxes = answer->result ? boxes_of(*answer->result) : nullptr;
-  if (boxes == nullptr) return Error{ErrorCode::kUnsupported, "[frigate] the model's last output step returns no boxes"};
+  if (boxes == nullptr) return Error{ErrorCode::kUnsupported, "the model's last output step returns no boxes"};
   return Found{*boxes, is_fallback, answer->route};
 }
 

@@ -68,12 +68,12 @@ Result<Frame> make_frame(const TensorSpec& spec, std::span<const std::byte> byte
   const auto is_side = [&](std::size_t axis) { return spec.shape[axis] >= 1 && spec.shape[axis] <= kFrameSideMax; };
   if (!layout || !is_side(layout->width) || !is_side(layout->height))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[frigate] expected one image of 3 channels and at most {0} x {0} pixels, found {1}", kFrameSideMax,
+                 fmt::format("expected one image of 3 channels and at most {0} x {0} pixels, found {1}", kFrameSideMax,
                              describe(spec))};
   TIDELINE_TRY(const Bytes expected, byte_size(spec.dtype, spec.shape));
   if (expected != bytes.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[frigate] {} has {} bytes, but the request has {}", describe(spec), expected, bytes.size())};
+                 fmt::format("{} has {} bytes, but the request has {}", describe(spec), expected, bytes.size())};
   return Frame{
       .size = {static_cast<std::uint32_t>(spec.shape[layout->width]), static_cast<std::uint32_t>(spec.shape[layout->height])},
       .is_planar = layout->is_planar(),
@@ -84,7 +84,7 @@ Result<Frame> make_frame(const TensorSpec& spec, std::span<const std::byte> byte
 Result<Tensor> to_tensor(const Frame& frame, const Layout& layout, DType dtype) {
   if ((frame.dtype == DType::kUint8) != (dtype == DType::kUint8))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[frigate] the model takes {}, but the request has {}: set Frigate's input_dtype to {}",
+                 fmt::format("the model takes {}, but the request has {}: set Frigate's input_dtype to {}",
                              to_string(dtype), to_string(frame.dtype), dtype == DType::kUint8 ? "int" : "float or float_denorm")};
   TensorSpec spec{"", frame.dtype, layout.shape(frame.size)};
   Buffer data = in_layout(frame, layout.is_planar());

@@ -28,11 +28,11 @@ Result<ModelPaths> paths_in(const std::string& folder, const std::string& name) 
     return Error{
         ErrorCode::kInvalidArgument,
         fmt::format(
-            "[frigate] model name '{}': a name is 1 to {} bytes of UTF-8 without slashes, control characters or a leading dot",
+            "model name '{}': a name is 1 to {} bytes of UTF-8 without slashes, control characters or a leading dot",
             printable(name), kModelNameBytesMax)};
   const fs::path model = fs::path(folder) / name;
   if (model.has_extension() && model.extension() != ".onnx")
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] model name '{}': only ONNX models are supported", name)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("model name '{}': only ONNX models are supported", name)};
   return ModelPaths{.model = model.string(), .config = find_config(model.string()).file, .is_config_found = true};
 }
 
@@ -53,23 +53,23 @@ Result<ModelPaths> ModelFolder::find(const std::string& name) const {
   TIDELINE_TRY(ModelPaths paths, paths_in(path, name));
   if (std::error_code ignored; fs::is_regular_file(paths.model, ignored)) return paths;
   return Error{ErrorCode::kNotFound,
-               fmt::format("[frigate] there is no model '{}'{}", name,
+               fmt::format("there is no model '{}'{}", name,
                            allows_uploads ? "" : ": copy it to the --models folder, or use --allow-uploads")};
 }
 
 Result<bool> ModelFolder::save(const std::string& name, std::string_view bytes, const CancelToken& cancel) const {
-  if (!allows_uploads) return Error{ErrorCode::kPermissionDenied, "[frigate] uploads need --models and --allow-uploads"};
+  if (!allows_uploads) return Error{ErrorCode::kPermissionDenied, "uploads need --models and --allow-uploads"};
   TIDELINE_TRY(const ModelPaths paths, paths_in(path, name));
   if (bytes.size() > upload_bytes_max)
-    return Error{ErrorCode::kOverloaded, fmt::format("[frigate] '{}' has {}, but --upload-bytes is {}", name,
+    return Error{ErrorCode::kOverloaded, fmt::format("'{}' has {}, but --upload-bytes is {}", name,
                                                      format_bytes(bytes.size()), format_bytes(upload_bytes_max))};
   if (std::error_code ignored; fs::exists(fs::symlink_status(paths.model, ignored))) {
     if (const auto present = read_file(paths.model, bytes.size()); present && *present == bytes) return false;
-    return Error{ErrorCode::kPermissionDenied, fmt::format("[frigate] '{}' exists, and uploads never replace a file", name)};
+    return Error{ErrorCode::kPermissionDenied, fmt::format("'{}' exists, and uploads never replace a file", name)};
   }
   TIDELINE_TRY(const Bytes used, bytes_in(path));
   if (used + bytes.size() > folder_bytes_max)
-    return Error{ErrorCode::kOverloaded, fmt::format("[frigate] '{}' would grow the folder beyond --models-bytes {}", name,
+    return Error{ErrorCode::kOverloaded, fmt::format("'{}' would grow the folder beyond --models-bytes {}", name,
                                                      format_bytes(folder_bytes_max))};
   // Without a folder, a model that refers to other files is refused.
   const auto load = [&] { return Model::parse(bytes, name, ""); };

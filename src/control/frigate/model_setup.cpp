@@ -23,7 +23,7 @@ constexpr FrameSize kUsualSizes[] = {{320, 320}, {640, 640}};
 
 Error unsupported_input(const TensorSpec& spec) {
   return {ErrorCode::kUnsupported,
-          fmt::format("[frigate] the input '{}' is {}, but Frigate sends only one image of uint8 or floats", printable(spec.name),
+          fmt::format("the input '{}' is {}, but Frigate sends only one image of uint8 or floats", printable(spec.name),
                       describe(spec))};
 }
 
@@ -32,14 +32,14 @@ Result<ModelConfig> read_detector_config(const std::string& path) {
   TIDELINE_TRY(ModelConfig config, parse_model_config(text, path));
   const auto is_boxes = [](const OutputStep& step) { return step.kind == OutputKind::kBoxes; };
   if (!config.output || std::ranges::none_of(config.output->steps, is_boxes))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] {} needs an output section with a `boxes` step", path)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} needs an output section with a `boxes` step", path)};
   if (config.signal || !config.state.empty())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] {}: Frigate sends images of any camera; remove `{}`", path,
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: Frigate sends images of any camera; remove `{}`", path,
                                                           config.signal ? "input" : "state")};
   if (config.input && config.input->batch > 1)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] {}: Frigate sends single images; remove `batch`", path)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: Frigate sends single images; remove `batch`", path)};
   if (config.input && config.input->encoding == ImageEncoding::kJpeg)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] {}: Frigate sends pixels; remove `encoding: jpeg`", path)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: Frigate sends pixels; remove `encoding: jpeg`", path)};
   return config;
 }
 
@@ -66,12 +66,12 @@ Result<ModelSetup> fix_inputs(Model& model, std::optional<FrameSize> wanted, Fra
     if (wanted && size != *wanted)
       return Error{
           ErrorCode::kInvalidArgument,
-          fmt::format("[frigate] the model takes {} x {} pixels, but the request has {} x {}: set Frigate's width and height",
+          fmt::format("the model takes {} x {} pixels, but the request has {} x {}: set Frigate's width and height",
                       size.width, size.height, wanted->width, wanted->height)};
     setup.variant.size = size;
     shapes[spec.name] = layout->shape(size);
   }
-  if (!setup.variant.size) return Error{ErrorCode::kUnsupported, "[frigate] the model has no image input"};
+  if (!setup.variant.size) return Error{ErrorCode::kUnsupported, "the model has no image input"};
   TIDELINE_CHECK_OK(model.fix_shapes(shapes));
   for (const auto& [name, shape] : shapes) setup.shapes.push_back(fmt::format("{}={}", name, fmt::join(shape, ",")));
   return setup;
@@ -120,7 +120,7 @@ Result<ModelSetup> set_up_model(const std::function<Result<Model>()>& load, cons
       if (wanted.size && wanted.size != size)
         return Error{
             ErrorCode::kInvalidArgument,
-            fmt::format("[frigate] {} is for {} x {} pixels: set Frigate's width and height", config, size->width, size->height)};
+            fmt::format("{} is for {} x {} pixels: set Frigate's width and height", config, size->width, size->height)};
     }
   }
   std::optional<Error> first_error;

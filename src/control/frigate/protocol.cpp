@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "core/base/json.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 
 namespace tideline::frigate {
@@ -24,14 +23,14 @@ constexpr std::size_t kReplyBytes = kReplyRows * sizeof(ReplyRow);
 
 constexpr std::array<std::string_view, 6> kTypeNames{"ssd", "yolox", "yolonas", "dfine", "rfdetr", "yolo-generic"};
 
-Error bad_request(std::string_view why) { return {ErrorCode::kInvalidArgument, fmt::format("[frigate] {}", why)}; }
+Error bad_request(std::string_view why) { return {ErrorCode::kInvalidArgument, std::string(why)}; }
 
 Result<ModelType> parse_model_type(const std::string& name) {
   // The spelling on the wire differs from that of the configuration.
   if (name == "yologeneric") return ModelType::kYoloGeneric;
   const auto found = std::ranges::find(kTypeNames, name);
   if (found != kTypeNames.end()) return static_cast<ModelType>(found - kTypeNames.begin());
-  return Error{ErrorCode::kUnsupported, fmt::format("[frigate] unknown model_type '{}'", printable(name))};
+  return Error{ErrorCode::kUnsupported, fmt::format("unknown model_type '{}'", printable(name))};
 }
 
 Result<Request> parse_detect(JsonMap& header, std::string_view bytes) {
@@ -55,7 +54,7 @@ Result<Request> parse_detect(JsonMap& header, std::string_view bytes) {
 }
 
 std::string json_reply(json reply, const Status& status) {
-  if (!status) reply["error"] = without_tags(status.error().message);
+  if (!status) reply["error"] = status.error().message;
   return reply.dump(-1, ' ', true, json::error_handler_t::replace);
 }
 

@@ -33,7 +33,7 @@ constexpr std::string_view kTcp = "tcp://";
 Error zmq_failure(std::string_view what) {
   const int code = zmq_errno();
   return {code == EADDRINUSE || code == EMFILE || code == ENOMEM ? ErrorCode::kOverloaded : ErrorCode::kInvalidArgument,
-          fmt::format("[frigate] cannot {}: {}", what, zmq_strerror(code))};
+          fmt::format("cannot {}: {}", what, zmq_strerror(code))};
 }
 
 // libzmq deletes whatever is at the path of an ipc endpoint.
@@ -42,17 +42,17 @@ Status check_socket_path(const std::string& path) {
   address.sun_family = AF_UNIX;
   if (path.empty() || path.size() >= sizeof(address.sun_path))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[frigate] the path of an ipc endpoint has 1 to {} bytes", sizeof(address.sun_path) - 1)};
+                 fmt::format("the path of an ipc endpoint has 1 to {} bytes", sizeof(address.sun_path) - 1)};
   std::error_code ignored;
   const auto status = std::filesystem::symlink_status(path, ignored);
   if (!std::filesystem::exists(status)) return {};
   if (!std::filesystem::is_socket(status))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[frigate] {} exists and is not a socket", printable(path))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} exists and is not a socket", printable(path))};
   path.copy(address.sun_path, path.size());
   const Descriptor probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (::connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof(address)) != 0 && errno == ECONNREFUSED)
     return {};
-  return Error{ErrorCode::kOverloaded, fmt::format("[frigate] {} is in use by another process", printable(path))};
+  return Error{ErrorCode::kOverloaded, fmt::format("{} is in use by another process", printable(path))};
 }
 
 // libzmq binds to numeric addresses only.

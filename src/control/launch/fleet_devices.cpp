@@ -66,13 +66,13 @@ Result<FleetGroups> take_groups(const TaskCaller& caller, Fleet& fleet, bool is_
         load[device] += busy[device].count() / 1e3 * task.rate_hz;
         if (load[device] > 1)
           return Error{ErrorCode::kInfeasible,
-                       fmt::format("[fleet] '{}' is overloaded: its part of task '{}' takes {} per request; lower the rate",
+                       fmt::format("'{}' is overloaded: its part of task '{}' takes {} per request; lower the rate",
                                    fleet.cluster.nodes[device].name, task.name, format_millis(busy[device]))};
       }
       if (task.time_left().count() <= 0)
         return Error{
             ErrorCode::kInfeasible,
-            fmt::format("[fleet] task '{}' has a deadline of {}, and its devices alone take {}: give it a longer deadline",
+            fmt::format("task '{}' has a deadline of {}, and its devices alone take {}: give it a longer deadline",
                         task.name, format_millis(task.deadline), format_millis(task.devices_take))};
     }
   }

@@ -65,7 +65,7 @@ Status load_private_parts(const TaskCaller& caller, Fleet& fleet, bool is_emulat
     if (!runs_two_party(task)) continue;
     if (task.tolerance == 0) task.tolerance = kPrivateTolerance;
     if (const Status loaded = load_parts_for(caller, fleet.cluster, task, is_emulated, fleet.models[task.model]); !loaded)
-      return with_context(respelled(loaded.error(), kAtFleet), fmt::format("[fleet] task '{}'", task.name));
+      return with_context(respelled(loaded.error(), kAtFleet), fmt::format("task '{}'", task.name));
   }
   return {};
 }

@@ -75,7 +75,7 @@ Reloader::Reloader(std::string file, Coordinator& coordinator, Load load, std::f
 std::future<std::string> Reloader::reload(const ControlRequest& request) {
   const auto reply = std::make_shared<std::promise<std::string>>();
   std::future<std::string> future = reply->get_future();
-  const Error shortage{ErrorCode::kOverloaded, "[fleet] out of memory or threads; try again later"};
+  const Error shortage{ErrorCode::kOverloaded, "out of memory or threads; try again later"};
   const bool is_posted = pool_.post([this, request, reply, shortage] {
     Result<std::string> result = shortage;
     guarded("reloading the fleet", [&] { result = run(request); });
@@ -89,11 +89,11 @@ std::future<std::string> Reloader::reload(const ControlRequest& request) {
 
 Result<std::string> Reloader::run(const ControlRequest& request) {
   const std::string& file = request.file;
-  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] the coordinator is stopping"};
+  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "the coordinator is stopping"};
   // If its own file is missing, loading says so.
   std::error_code error;
   if (std::filesystem::exists(file_, error) && !std::filesystem::equivalent(file, file_, error))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] this coordinator runs {}, not {}: edit and reload that file",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("this coordinator runs {}, not {}: edit and reload that file",
                                                           printable(file_, 400), printable(file, 400))};
   std::vector<std::string> notes;
   auto setup = load_(stop_, request, notes);

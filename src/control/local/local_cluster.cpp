@@ -36,15 +36,15 @@ std::string logged_error(const std::string& log_file) {
 Result<Address> wait_until_ready(Process& daemon, const std::string& node, const std::string& log_file,
                                  const CancelToken& cancel) {
   const auto line = daemon.read_line(std::chrono::steady_clock::now() + kStartTimeout, cancel);
-  if (!line && line.error().code == ErrorCode::kCancelled) return Error{ErrorCode::kCancelled, "[local] interrupted"};
+  if (!line && line.error().code == ErrorCode::kCancelled) return Error{ErrorCode::kCancelled, "interrupted"};
   if (!line && line.error().code == ErrorCode::kDisconnected)
     return Error{ErrorCode::kDisconnected,
-                 fmt::format("[local] the daemon of node '{}' exited before it was ready{}", node, logged_error(log_file))};
+                 fmt::format("the daemon of node '{}' exited before it was ready{}", node, logged_error(log_file))};
   const std::string said = line ? *line : "";
   auto address = parse_address(std::string_view(said).substr(std::min(said.size(), said.rfind(' ') + 1)));
   if (address && address->port != 0) return address;
   return Error{ErrorCode::kDisconnected,
-               fmt::format("[local] the daemon of node '{}' did not start within {} s", node, kStartTimeout.count())};
+               fmt::format("the daemon of node '{}' did not start within {} s", node, kStartTimeout.count())};
 }
 
 }  // namespace
@@ -142,11 +142,11 @@ Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
 Result<std::unique_ptr<LocalCluster>> LocalCluster::start(const Cluster& cluster, const LocalOptions& options,
                                                           const CancelToken& cancel) {
   if (cluster.nodes.size() > limits::kLocalNodesMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[local] at most {} nodes on one machine", limits::kLocalNodesMax)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("at most {} nodes on one machine", limits::kLocalNodesMax)};
   for (const Node& node : cluster.nodes)
     if (!is_node_name(node.name))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[local] node '{}' can be used for planning but cannot be started: its name must be {}", node.name,
+                   fmt::format("node '{}' can be used for planning but cannot be started: its name must be {}", node.name,
                                kNodeNameRule)};
   std::unique_ptr<LocalCluster> local(new LocalCluster());
   local->options_ = options;
@@ -177,7 +177,7 @@ Result<std::unique_ptr<LocalCluster>> LocalCluster::start(const Cluster& cluster
       for (const Link& link : local->cluster_.links)
         if (node.host.empty() && static_cast<std::size_t>(link.to) == i) node.host = link.host;
       if (node.host.empty())
-        return Error{ErrorCode::kInvalidArgument, fmt::format("[local] no link leads to node '{}'", node.name)};
+        return Error{ErrorCode::kInvalidArgument, fmt::format("no link leads to node '{}'", node.name)};
     }
   }
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i) TIDELINE_CHECK_OK(local->start_daemon(i, cancel));

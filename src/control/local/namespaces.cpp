@@ -41,7 +41,7 @@ Status run_line(std::string_view line) {
   auto done = run_program(words, std::chrono::steady_clock::now() + kCommandTimeout);
   if (done) return {};
   if (done.error().code == ErrorCode::kNotFound)
-    return Error{ErrorCode::kUnsupported, fmt::format("[local] '{}' is not installed (Debian package iproute2)", words[0])};
+    return Error{ErrorCode::kUnsupported, fmt::format("'{}' is not installed (Debian package iproute2)", words[0])};
   return done.error();
 }
 
@@ -87,7 +87,7 @@ std::optional<int> index_of(std::string_view name) {
 }
 
 Error all_taken() {
-  return {ErrorCode::kOverloaded, fmt::format("[local] {} local clusters are running already", limits::kLocalClustersMax)};
+  return {ErrorCode::kOverloaded, fmt::format("{} local clusters are running already", limits::kLocalClustersMax)};
 }
 
 // Namespaces of indexes that nobody holds belong to processes that were killed. Their links go with them.
@@ -110,7 +110,7 @@ void remove_left_behind() {
 }  // namespace
 
 Status namespaces_available() {
-  if (::geteuid() != 0) return Error{ErrorCode::kUnsupported, "[local] network namespaces need root"};
+  if (::geteuid() != 0) return Error{ErrorCode::kUnsupported, "network namespaces need root"};
   remove_left_behind();
   // Named as those of a cluster are, so that it goes with the next one when this process is killed.
   int index = 0;
@@ -137,7 +137,7 @@ Status Namespaces::take_index() {
 
 Result<std::unique_ptr<Namespaces>> Namespaces::make(const Cluster& cluster, bool reach_all) {
   if (cluster.links.size() > limits::kLocalLinksMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[local] at most {} links on one machine", limits::kLocalLinksMax)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("at most {} links on one machine", limits::kLocalLinksMax)};
   remove_left_behind();
   std::unique_ptr<Namespaces> made(new Namespaces());
   TIDELINE_CHECK_OK(made->take_index());

@@ -15,7 +15,7 @@ void TracePlayer::start() {
     while (!stop_.wait_for(std::chrono::hours(1))) {
     }
   };
-  if (!pool_.post(play)) outcome_ = Error{ErrorCode::kOverloaded, "[local] cannot start a thread for the trace"};
+  if (!pool_.post(play)) outcome_ = Error{ErrorCode::kOverloaded, "cannot start a thread for the trace"};
 }
 
 Status TracePlayer::stop() {

@@ -62,7 +62,7 @@ Result<std::unique_ptr<Operator>> Operator::start(OperatorSettings settings, kub
   try {
     return std::unique_ptr<Operator>(new Operator(std::move(settings), client, transport));
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[operator] cannot start a thread to watch the API server"};
+    return Error{ErrorCode::kOverloaded, "cannot start a thread to watch the API server"};
   }
 }
 

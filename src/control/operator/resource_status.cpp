@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/platform/wall_time.h"
 
@@ -36,7 +35,7 @@ std::string placement_of(const fleet::TaskView& task) {
 
 WantedStatus plain_status(std::string_view state, const std::string& reason, std::int64_t generation) {
   WantedStatus status{.fields = {{"state", state}}, .generation = generation, .is_transient = state == "pending"};
-  if (!reason.empty()) status.fields["reason"] = printable(without_tags(reason), kReasonBytesMax);
+  if (!reason.empty()) status.fields["reason"] = printable(reason, kReasonBytesMax);
   return status;
 }
 
@@ -68,7 +67,7 @@ WantedStatus task_status(const Json& task, const Outcome& outcome, const TaskVie
   std::set<std::string> nodes, placements, notes;
   for (const fleet::TaskView* member : members) {
     for (const std::string& note : member->notes)
-      if (notes.size() < kNotesShown) notes.insert(printable(without_tags(note), kReasonBytesMax));
+      if (notes.size() < kNotesShown) notes.insert(printable(note, kReasonBytesMax));
     if (!member->runs()) continue;
     nodes.insert(member->nodes.begin(), member->nodes.end());
     placements.insert(placement_of(*member));

@@ -8,7 +8,6 @@
 
 #include "control/serve/embedded.h"
 #include "core/base/error_kinds.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 
 namespace tideline::serve {
@@ -154,7 +153,7 @@ http::Response InferenceService::repository_index(const http::Request& request) 
     index.push_back({{"name", model->name()},
                      {"version", model->version()},
                      {"state", reason ? "UNAVAILABLE" : "READY"},
-                     {"reason", without_tags(reason.value_or(""))}});
+                     {"reason", reason.value_or("")}});
   }
   return kserve::json_response(index);
 }

@@ -37,7 +37,7 @@ Status check_results_reach_sinks(const Fleet& fleet) {
   if (fleet.cluster.result_to != "nowhere" || sinks_of(fleet).empty()) return {};
   return Error{
       ErrorCode::kInvalidArgument,
-      "[fleet] `events` lists sinks, but `result_to: nowhere` in the cluster file discards results: remove one of the two"};
+      "`events` lists sinks, but `result_to: nowhere` in the cluster file discards results: remove one of the two"};
 }
 
 answers::OutletOptions outlet_options(const Fleet& fleet, const std::vector<answers::AnswerSink>& sinks,

@@ -49,10 +49,10 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
   if (!read) {
     Error error = std::move(read).error();
     if (error.reason == ErrorReason::kSampleMissing)
-      error.message = fmt::format("[fleet] model '{}' needs a sample image: name one as its `input`", model.name);
+      error.message = fmt::format("model '{}' needs a sample image: name one as its `input`", model.name);
     else if (!model.variant.empty())
       error = with_context(std::move(error),
-                           fmt::format("[fleet] variant '{}' ({}) must load with the inputs, outputs and `config` of model '{}'",
+                           fmt::format("variant '{}' ({}) must load with the inputs, outputs and `config` of model '{}'",
                                        model.variant, model.file, fleet.models[model.full_model].name));
     error.reason = ErrorReason::kModelUnusable;
     return error;
@@ -61,7 +61,7 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
   loaded.variant = model.variant;
   for (const FleetTask& task : fleet.tasks)
     if (const auto chain = chain_to(loaded, task.model == number ? task.exit : ""); !chain)
-      return with_context(chain.error(), fmt::format("[fleet] task '{}'", task.name));
+      return with_context(chain.error(), fmt::format("task '{}'", task.name));
   // The profile's sample may have had another number of boxes, which a chain's identity counts; plans carry the profile's.
   for (const Profile* profile : profiles)
     if (profile != nullptr && profile->model_sha256 == loaded.model.sha256() &&
@@ -83,7 +83,7 @@ Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProf
       TIDELINE_TRY(loaded[m], load_model_of(fleet, m, control, profiles.of[m]));
     }
     if (std::ranges::any_of(profiles.of[m], is_other_chain))
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] a profile of model '{}' was measured with a different "
+      return Error{ErrorCode::kInvalidArgument, fmt::format("a profile of model '{}' was measured with a different "
                                                             "file, configuration or cuts than {}: run `tideline profile` again",
                                                             fleet.models[m].name, fleet.models[m].file)};
     models.push_back(std::move(*loaded[m]));
@@ -93,7 +93,7 @@ Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProf
     const FleetModel& of_full = fleet.models[fleet.models[m].full_model];
     LoadedModel& full = models[fleet.models[m].full_model];
     if (Status fits = check_variant(full, models[m]); !fits)
-      return with_context(std::move(fits).error(), fmt::format("[fleet] model '{}'", of_full.name));
+      return with_context(std::move(fits).error(), fmt::format("model '{}'", of_full.name));
     if (const FleetModel& own = fleet.models[m]; own.is_fitted) full.variants.push_back({own.variant, own.file, own.accuracy});
     for (LoadedVariant& variant : full.variants)
       if (variant.name == models[m].variant) variant.loaded = {std::shared_ptr<void>(), &models[m]};
@@ -108,7 +108,7 @@ Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const Loaded
         check_measured_weights(model.config, loaded.chain.noise ? "noise" : "accuracy", loaded.chain.model_sha256, model.file));
   const bool has_data = task.frames.kind != FrameOrigin::Kind::kModel || !model.input.empty() || model.is_live;
   const Status checked = has_data && task.devices.empty() ? check_real_inputs(loaded) : Status();
-  return checked ? checked : with_context(checked.error(), fmt::format("[fleet] task '{}'", task.name));
+  return checked ? checked : with_context(checked.error(), fmt::format("task '{}'", task.name));
 }
 
 SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model) {
@@ -126,7 +126,7 @@ Status check_leakage_file(const Fleet& fleet, const FleetTask& task, const Loade
   const Chain& chain = loaded.chain;
   if (const LeakageSubject subject{chain.model_sha256, chain.sha256, chain.structure_sha256, chain.cuts.size()}; task.max_leakage)
     if (const auto measured = read_leakage_of(&subject, arguments_of(fleet.models[task.model]), task.leakage_file); !measured)
-      return with_context(respelled(measured.error(), kAtFleet), fmt::format("[fleet] task '{}'", task.name));
+      return with_context(respelled(measured.error(), kAtFleet), fmt::format("task '{}'", task.name));
   return {};
 }
 

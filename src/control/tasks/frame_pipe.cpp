@@ -24,10 +24,10 @@ Result<std::unique_ptr<FramePipe>> FramePipe::open(int descriptor, Decode decode
   std::unique_ptr<FramePipe> pipe(new FramePipe(descriptor, std::move(decode)));
   try {
     pipe->thread_ = std::thread([raw = pipe.get()] {
-      if (!guarded("reading standard input", [raw] { raw->read(); })) raw->end("[frames] out of memory");
+      if (!guarded("reading standard input", [raw] { raw->read(); })) raw->end("out of memory");
     });
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[frames] cannot start a thread to read frames"};
+    return Error{ErrorCode::kOverloaded, "cannot start a thread to read frames"};
   }
   return pipe;
 }
@@ -134,7 +134,7 @@ void FramePipe::read() {
     const bool is_quiet = ::poll(&watched, 1, kLookForEndMs) == 0;
     const ssize_t got = is_quiet ? 0 : ::read(descriptor_, piece.data(), piece.size());
     if (got < 0 && (errno == EINTR || errno == EAGAIN)) continue;
-    if (got < 0) return end(fmt::format("[frames] cannot read frames: {}", std::strerror(errno)));
+    if (got < 0) return end(fmt::format("cannot read frames: {}", std::strerror(errno)));
     has_ended = got == 0 && !is_quiet;
     has_come = has_come || got > 0;
     try {
@@ -145,10 +145,10 @@ void FramePipe::read() {
     } catch (const std::exception&) {
       report_exception("reading a frame from standard input");
       cutter.emplace(limits::kImageFileBytesMax);
-      bad("[frames] out of memory");
+      bad("out of memory");
     }
   }
-  end(has_come && counts().read == 0 ? "[frames] expected a JPEG, a PNG or an .npy array, and none has arrived" : "");
+  end(has_come && counts().read == 0 ? "expected a JPEG, a PNG or an .npy array, and none has arrived" : "");
 }
 
 }  // namespace tideline::fleet

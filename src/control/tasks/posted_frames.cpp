@@ -29,7 +29,7 @@ Answers answers_of(const Chain& chain) {
 }
 
 Error not_running_yet(const std::string& task) {
-  return {ErrorCode::kOverloaded, fmt::format("[fleet] task '{}' does not run yet, or is not admitted", task)};
+  return {ErrorCode::kOverloaded, fmt::format("task '{}' does not run yet, or is not admitted", task)};
 }
 
 }  // namespace
@@ -87,7 +87,7 @@ Result<http::VisionResult> PostedFrames::run(const std::string& picture) {
   TIDELINE_TRY(const InferResponse seen, pipeline->submit(inputs, frame));
   ModelResult result = decode_result(signature_, seen.outputs, seen_pictures(signature_, *inputs));
   if (std::holds_alternative<OutputArrays>(result))
-    return Error{ErrorCode::kCorrupt, fmt::format("[fleet] a node's result for task '{}' does not match its model", task_)};
+    return Error{ErrorCode::kCorrupt, fmt::format("a node's result for task '{}' does not match its model", task_)};
   return http::VisionResult{.result = std::move(result), .origin = seen.origin};
 }
 
@@ -163,15 +163,15 @@ Result<std::shared_ptr<FrameFeed>> PostedFeeds::feed_of(const FleetTask& task, c
   const Answers answers = answers_of(chain);
   if (!picture_tensor(chain) || chain.input->batch > 1 || answers == Answers::kOther)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] task '{}' receives images, but its model does not turn one image into boxes or classes: "
+                 fmt::format("task '{}' receives images, but its model does not turn one image into boxes or classes: "
                              "its model.yaml (`config`) needs an input for one image, and an output that ends with boxes, nms, "
                              "text_boxes or topk",
                              task.name)};
   if (!inputs.references.empty())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] task '{}' receives images over HTTP, which --verify cannot replay: omit it", task.name)};
+                 fmt::format("task '{}' receives images over HTTP, which --verify cannot replay: omit it", task.name)};
   const auto listening = listen(task, "the recorder endpoint");
-  if (!listening) return with_context(listening.error(), fmt::format("[fleet] task '{}'", task.name));
+  if (!listening) return with_context(listening.error(), fmt::format("task '{}'", task.name));
   Place& place = **listening;
   const auto frames = std::make_shared<PostedFrames>(task.name, *inputs.loaded);
   // Both end together: the feed that is given away is the task as the server knows it.

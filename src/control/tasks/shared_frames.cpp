@@ -50,7 +50,7 @@ Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& orig
       }
     });
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[frames] cannot start a thread to read frames"};
+    return Error{ErrorCode::kOverloaded, "cannot start a thread to read frames"};
   }
   return frames;
 }

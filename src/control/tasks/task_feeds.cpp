@@ -50,7 +50,7 @@ std::string missing_recording(const FleetTask& task) {
 Status check_model_takes_frames(const FleetTask& task, const LoadedModel& loaded) {
   Status fits = task.then ? cascade::check_first_model(loaded, task.then->crops) : Status();
   if (fits && task.frames.kind == FrameOrigin::Kind::kCrops) fits = cascade::check_second_model(loaded);
-  const std::string context = fmt::format("[fleet] task '{}'", task.name);
+  const std::string context = fmt::format("task '{}'", task.name);
   if (!fits) return with_context(fits.error(), context);
   if (task.frames.kind != FrameOrigin::Kind::kAddress || takes_sound(loaded.chain) || picture_tensor(loaded.chain)) return {};
   return Error{ErrorCode::kInvalidArgument,
@@ -97,7 +97,7 @@ void TaskFeeds::keep_only(const std::set<std::string>& tasks) {
 }
 
 Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, const ModelInputs& inputs) {
-  const auto context = [&] { return fmt::format("[fleet] task '{}'", task.name); };
+  const auto context = [&] { return fmt::format("task '{}'", task.name); };
   TIDELINE_CHECK_OK(check_model_takes_frames(task, *inputs.loaded));
   if (task.frames.kind == FrameOrigin::Kind::kCrops) return std::shared_ptr<FrameFeed>(crop_feed(task.name));
   if (task.frames.kind == FrameOrigin::Kind::kModel) {

@@ -158,13 +158,13 @@ Result<ModelInputs> read_inputs(const FleetModel& model, const LoadedModel& load
   }
   if (model.is_live && verify)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] the frames of model '{}' come on standard input, and cannot be run a second time to verify "
+                 fmt::format("the frames of model '{}' come on standard input, and cannot be run a second time to verify "
                              "their results: leave --verify out",
                              model.name)};
   if (verify && !loaded.chain.state.empty())
     return Error{
         ErrorCode::kUnsupported,
-        fmt::format("[fleet] the results of model '{}' depend on its `state`, and a fleet verifies each input by itself: "
+        fmt::format("the results of model '{}' depend on its `state`, and a fleet verifies each input by itself: "
                     "leave --verify out, or use `tideline local run --verify`",
                     model.name)};
   for (const std::string& file : files) {
@@ -420,7 +420,7 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
   const bool has_event = inputs_.publisher && task_.frames.kind != FrameOrigin::Kind::kCrops;
   // A request has failed also when only its event could not be made.
   if (done.response && has_event && !guarded("publishing an event", publish))
-    done.response = Error{ErrorCode::kOverloaded, "[fleet] out of memory or threads"};
+    done.response = Error{ErrorCode::kOverloaded, "out of memory or threads"};
   if (!done.response) {
     // The count of lost windows outlives a restart, and `last_failure` does not.
     if (done.ticket && sink.retried)

@@ -76,17 +76,17 @@ Result<TrialResult> run_coordinator(CoordinatorSetup setup, Trial trial, const c
 Status check_trial(const Fleet& fleet, const TrialSettings& settings) {
   for (const auto& entry : settings.overdrive)
     if (std::none_of(fleet.tasks.begin(), fleet.tasks.end(), [&](const FleetTask& task) { return task.name == entry.first; }))
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] no task is named '{}' (--overdrive)", entry.first)};
-  if (settings.duration.count() <= 0) return Error{ErrorCode::kInvalidArgument, "[fleet] --duration must be above 0"};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("no task is named '{}' (--overdrive)", entry.first)};
+  if (settings.duration.count() <= 0) return Error{ErrorCode::kInvalidArgument, "--duration must be above 0"};
   for (const FleetTask& task : fleet.tasks)
     if (settings.verify && fleet.models[task.model].features.has(Feature::kNoise))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] the model of task '{}' has `noise`, so no two runs agree: omit --verify", task.name)};
+                   fmt::format("the model of task '{}' has `noise`, so no two runs agree: omit --verify", task.name)};
   for (const FleetTask& task : fleet.tasks)
     if (settings.verify && task.frames.kind != FrameOrigin::Kind::kModel)
       return Error{
           ErrorCode::kInvalidArgument,
-          fmt::format("[fleet] the frames of task '{}' can be read only once, so their results cannot be verified: omit --verify",
+          fmt::format("the frames of task '{}' can be read only once, so their results cannot be verified: omit --verify",
                       task.name)};
   return {};
 }
@@ -120,7 +120,7 @@ Result<std::vector<LoneRequest>> calibrate_trial(CoordinatorSetup setup, Trial t
                run_coordinator(std::move(setup), std::move(trial), "Calibrating", transport, {}, control));
   for (std::size_t j = 0; j < fleet.tasks.size(); ++j)
     if (const TrialTask& task = result.tasks[j]; task.figures.answered() == 0 && task.first_failure)
-      return with_context(*task.first_failure, fmt::format("[fleet] task '{}'", fleet.tasks[j].name));
+      return with_context(*task.first_failure, fmt::format("task '{}'", fleet.tasks[j].name));
   return meter->measured();
 }
 

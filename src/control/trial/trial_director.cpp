@@ -45,7 +45,7 @@ TrialProgress TrialDirector::progress() const {
 Status TrialDirector::check_setup(const CoordinatorSetup& setup) const {
   if (std::ranges::none_of(setup.fleet.tasks, [](const FleetTask& task) { return task.max_loss.has_value(); })) return {};
   return Error{ErrorCode::kUnsupported,
-               "[fleet] `max_loss` changes the plan while it runs, and a trial keeps one: use `fleet up`"};
+               "`max_loss` changes the plan while it runs, and a trial keeps one: use `fleet up`"};
 }
 
 Status TrialDirector::prepare(FleetParts& parts, const StoredFleet& /*stored*/) {
@@ -81,7 +81,7 @@ Status TrialDirector::deploy(FleetParts& parts) {
   bool is_deployed = true;
   for (const auto& task : parts.wanted.tasks()) {
     if (!task->assigned.plan.admitted) continue;
-    if (!task->assigned.place) return with_context(task->run.life.cause, fmt::format("[fleet] task '{}'", task->name()));
+    if (!task->assigned.place) return with_context(task->run.life.cause, fmt::format("task '{}'", task->name()));
     if (!task->run.runner && !task->run.is_on_hold) is_deployed = false;
   }
   if (!is_deployed) return {};

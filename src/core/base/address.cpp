@@ -16,7 +16,7 @@ namespace {
 
 Error bad_address(std::string_view text, const char* what) {
   return {ErrorCode::kInvalidArgument,
-          "[address] '" + shown_value(text) + "' " + what + "; write HOST:PORT, such as 127.0.0.1:7411 or [::1]:7411"};
+          "'" + shown_value(text) + "' " + what + "; write HOST:PORT, such as 127.0.0.1:7411 or [::1]:7411"};
 }
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }

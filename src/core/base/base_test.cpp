@@ -86,7 +86,7 @@ TEST(Result, HoldsTheValueOrTheErrorAndEndsWhatItHeld) {
   {
     Result<Counted> value{Counted(&living)};
     EXPECT_EQ(living, 1);
-    Result<Counted> other(Error{ErrorCode::kNotFound, "[test] a message too long to be kept within the string itself"});
+    Result<Counted> other(Error{ErrorCode::kNotFound, "a message too long to be kept within the string itself"});
     EXPECT_FALSE(other);
     const Result<Counted> copy = value;
     EXPECT_EQ(living, 2);
@@ -108,7 +108,7 @@ TEST(Result, HoldsTheValueOrTheErrorAndEndsWhatItHeld) {
 }
 
 TEST(ResultDeathTest, TakingWhatIsNotThereEndsTheProgramWithTheError) {
-  const Result<int> failed(Error{ErrorCode::kInternal, "[test] why"});
+  const Result<int> failed(Error{ErrorCode::kInternal, "why"});
   const Result<int> fine(1);
   EXPECT_DEATH(static_cast<void>(*failed), "a value was taken from a result that holds the error: \\[test\\] why");
   EXPECT_DEATH(static_cast<void>(fine.error()), "an error was taken from a result that holds a value");

@@ -1,9 +1,31 @@
-// Classes of errors that several layers react to in the same way. One table in error_kinds.cpp defines all of them.
+// What an error means to its receiver: its class, exit code and HTTP status. One table in error_kinds.cpp defines all of them.
 #pragma once
+
+#include <optional>
+#include <string_view>
 
 #include "core/base/error_reason.h"
 
 namespace tideline {
+
+// Exit codes; part of the interface.
+inline constexpr int kExitOk = 0;
+inline constexpr int kExitFailure = 1;
+inline constexpr int kExitUsage = 2;
+inline constexpr int kExitBadInput = 3;
+inline constexpr int kExitInfeasible = 4;
+inline constexpr int kExitUnreachable = 5;
+inline constexpr int kExitDenied = 6;
+inline constexpr int kExitResourceLimit = 7;
+inline constexpr int kExitThresholdMissed = 8;
+inline constexpr int kExitInterrupted = 130;
+
+int exit_code_of(const Error& error);
+int http_status_of(const Error& error);
+
+// The inverses of to_string(). An unknown reason is none, so a later release can add reasons within the protocol's version.
+std::optional<ErrorCode> error_code_named(std::string_view name);
+ErrorReason error_reason_named(std::string_view name);
 
 // A certificate or token is not accepted, or does not permit the request. The exit code is 6.
 bool is_denial(ErrorCode code);

@@ -6,7 +6,6 @@
 #include <gtest/gtest.h>
 
 #include "core/base/error_kinds.h"
-#include "core/base/error_phrases.h"
 #include "core/base/log.h"
 #include "core/base/module_tags.h"
 #include "core/base/refusals.h"

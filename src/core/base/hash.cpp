@@ -55,7 +55,7 @@ std::string Sha256::hex() const {
 }
 
 Result<Sha256> parse_sha256(std::string_view hex) {
-  const Error wrong{ErrorCode::kInvalidArgument, "[hash] expected a SHA-256 of 64 hexadecimal digits"};
+  const Error wrong{ErrorCode::kInvalidArgument, "expected a SHA-256 of 64 hexadecimal digits"};
   if (hex.size() != 64) return wrong;
   Sha256 hash;
   for (std::size_t i = 0; i < 32; ++i) {

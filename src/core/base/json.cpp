@@ -130,12 +130,13 @@ std::string what_is_wrong(std::string_view text, std::size_t at) {
 
 }  // namespace
 
-std::string json_syntax_error(std::string_view text, std::string_view name, std::size_t position) {
+Error json_syntax_error(std::string_view text, std::string_view name, std::size_t position) {
   const std::size_t at = std::min<std::size_t>(position == 0 ? 0 : position - 1, text.size());
   const auto line = 1 + std::count(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(at), '\n');
   const std::size_t start = text.substr(0, at).rfind('\n');
   const std::size_t column = start == std::string_view::npos ? at + 1 : at - start;
-  return fmt::format("{}:{}:{}: {}", name, line, column, what_is_wrong(text, at));
+  return with_place(invalid(std::string(what_is_wrong(text, at))),
+                    {std::string(name), static_cast<std::uint32_t>(line), static_cast<std::uint32_t>(column)});
 }
 
 Result<nlohmann::json> parse_json(std::string_view bytes, std::string_view name) {
@@ -150,7 +151,7 @@ Result<nlohmann::json> parse_json(std::string_view bytes, std::string_view name)
     if (!watcher.problem.empty()) return invalid(fmt::format("{}: {}", name, watcher.problem));
     return nlohmann::json::parse(text.begin(), text.end());
   } catch (const nlohmann::json::parse_error& error) {
-    return invalid(json_syntax_error(text, name, error.byte));
+    return json_syntax_error(text, name, error.byte);
   } catch (const nlohmann::json::out_of_range& error) {
     // "[json.exception.out_of_range.406] number overflow parsing '1e999'"
     const std::string_view what = error.what();
@@ -189,7 +190,8 @@ JsonMap::JsonMap(const nlohmann::json& json, std::string file, std::string path)
 std::string JsonMap::path_of(std::string_view key) const { return join(path_, key); }
 
 Error JsonMap::error(std::string_view key, std::string_view message) const {
-  return invalid(fmt::format("{}: {}: {}", file_, key.empty() ? (path_.empty() ? "top level" : path_) : path_of(key), message));
+  return with_place(invalid(std::string(message)),
+                    {.file = file_, .key = key.empty() ? (path_.empty() ? "top level" : path_) : path_of(key)});
 }
 
 bool JsonMap::has(std::string_view key) const { return json_.is_object() && json_.contains(key); }

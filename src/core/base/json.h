@@ -26,7 +26,7 @@ namespace tideline {
 // limits::kConfigFileBytesMax, is nested deeper than limits::kConfigDepthMax, or has a duplicate key.
 Result<nlohmann::json> parse_json(std::string_view bytes, std::string_view name);
 // "table.json:3:7: JSON has no comments: take them out", with `position` as the library counts it: from 1, of the last byte read.
-std::string json_syntax_error(std::string_view text, std::string_view name, std::size_t position);
+Error json_syntax_error(std::string_view text, std::string_view name, std::size_t position);
 
 struct NumberRange {
   double min = -std::numeric_limits<double>::infinity();

@@ -7,7 +7,6 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
-#include "core/base/module_tags.h"
 #include "core/base/mutex.h"
 
 namespace tideline {
@@ -58,11 +57,10 @@ bool logs(LogLevel level) { return logger().should_log(translate(level)); }
 
 void log(LogLevel level, std::string_view message) {
   if (!logs(level)) return;
-  const std::string shown = without_tags(message);
   Handler& handler = log_handler();
   const MutexLock lock(handler.mutex);
-  if (handler.call) return handler.call(level, shown);
-  logger().log(translate(level), std::string_view(shown));
+  if (handler.call) return handler.call(level, message);
+  logger().log(translate(level), message);
 }
 
 std::optional<std::uint64_t> LogLimit::allow(SteadyTime now) {

@@ -5,28 +5,29 @@
 
 namespace tideline {
 
-std::string_view to_string(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::kInvalidArgument: return "INVALID_ARGUMENT";
-    case ErrorCode::kNotFound: return "NOT_FOUND";
-    case ErrorCode::kUnsupported: return "UNSUPPORTED";
-    case ErrorCode::kOverloaded: return "OVERLOADED";
-    case ErrorCode::kDisconnected: return "DISCONNECTED";
-    case ErrorCode::kCorrupt: return "CORRUPT";
-    case ErrorCode::kInternal: return "INTERNAL";
-    case ErrorCode::kDeadlineExceeded: return "DEADLINE_EXCEEDED";
-    case ErrorCode::kCancelled: return "CANCELLED";
-    case ErrorCode::kInfeasible: return "INFEASIBLE";
-    case ErrorCode::kUnauthenticated: return "UNAUTHENTICATED";
-    case ErrorCode::kPermissionDenied: return "PERMISSION_DENIED";
-  }
-  return "UNKNOWN";
-}
-
 Error with_context(Error error, std::string_view context) {
+  error.cause = cause_of(error);
   error.message = std::string(context) + ": " + error.message;
   return error;
 }
+
+Error with_fix(Error error, std::string_view fix) {
+  if (!error.fix.empty() || fix.empty()) return error;
+  error.cause = cause_of(error);
+  error.fix = fix;
+  error.message.append("; ").append(fix);
+  return error;
+}
+
+Error with_place(Error error, FilePlace place) {
+  std::string where = place.file;
+  if (place.line > 0) where += ":" + std::to_string(place.line) + ":" + std::to_string(place.column);
+  if (!place.key.empty()) where += (where.empty() ? "" : ": ") + place.key;
+  if (!error.place) error.place = std::move(place);
+  return with_context(std::move(error), where);
+}
+
+const std::string& cause_of(const Error& error) { return error.cause.empty() ? error.message : error.cause; }
 
 void wrong_side_of_result(const Error* error) {
   std::fprintf(

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <new>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -36,19 +37,41 @@ inline constexpr ErrorCode kLastErrorCode = ErrorCode::kPermissionDenied;
 
 std::string_view to_string(ErrorCode code);
 
-// Tells apart errors with the same code where the runtime reacts differently. Its values are internal; zero means none.
+// Tells apart errors with the same code where a caller reacts differently. Its numbers are internal; zero means none.
 enum class ErrorReason : std::uint16_t;
+// "draining", "other_version"; empty for none. Other processes know a reason by this name.
+std::string_view to_string(ErrorReason reason);
 
+struct FilePlace {
+  std::string file;
+  std::uint32_t line = 0;  // from 1; 0: unknown
+  std::uint32_t column = 0;
+  std::string key = {};  // "nodes[1].tier"
+  bool operator==(const FilePlace&) const = default;
+};
+
+// `message` is the whole text for people. Programs use the other fields, and never search it.
 struct [[nodiscard]] Error {
   ErrorCode code = ErrorCode::kInternal;
-  // One sentence: what was expected, what was found, which setting to change; "[module]" in front.
+  // One sentence: what was expected, what was found, which setting to change.
   std::string message;
   ErrorReason reason = {};
   std::string node = {};  // The node that has refused or cannot be used; empty if none is known.
+  // The functions below add these to the message, and keep the fields in step.
+  std::string fix = {};
+  std::optional<FilePlace> place = {};
+  std::string cause = {};  // read it with cause_of()
+  bool operator==(const Error&) const = default;
 };
 
-// The error with "context: " put before its message; its other fields are kept.
+// "context: message".
 Error with_context(Error error, std::string_view context);
+// "message; fix". An error that has a fix keeps it, because the layer that found the fault knows best.
+Error with_fix(Error error, std::string_view fix);
+// "file:line:column: key: message". An error that has a place keeps it as its field.
+Error with_place(Error error, FilePlace place);
+// The message without what these three have added.
+const std::string& cause_of(const Error& error);
 
 // Ends the program: a value was taken from a Result that holds an error, or the other way round, which is a defect of the caller.
 [[noreturn]] void wrong_side_of_result(const Error* error);

@@ -30,13 +30,13 @@ Result<std::pair<double, std::string_view>> split_number(std::string_view text, 
   double number = 0;
   const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (status != std::errc() || !std::isfinite(number) || number < 0)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[units] '{}' is not {}: expected a number of 0 or more and a unit{}",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is not {}: expected a number of 0 or more and a unit{}",
                                                           printable(text), what, instead_of_number(text))};
   return std::pair{number, trim_blanks(text.substr(static_cast<std::size_t>(end - text.data())))};
 }
 
 Error no_unit(std::string_view text, std::string_view what, std::string_view units) {
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[units] '{}' is not {}: the unit must be one of {}{}", printable(text),
+  return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is not {}: the unit must be one of {}{}", printable(text),
                                                         what, units, instead_of_number(text))};
 }
 
@@ -149,7 +149,7 @@ Result<Bytes> parse_bytes(std::string_view text) {
   const auto factor = size_unit(parts.second);
   if (!factor) return no_unit(text, "a size in bytes", "B, kB, MB, GB, TB, KiB, MiB, GiB");
   const double bytes = parts.first * *factor;
-  if (bytes > 9e18) return Error{ErrorCode::kInvalidArgument, fmt::format("[units] '{}' is too large", text)};
+  if (bytes > 9e18) return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is too large", text)};
   return static_cast<Bytes>(std::llround(bytes));
 }
 
@@ -157,7 +157,7 @@ Result<Bytes> parse_memory(std::string_view text) {
   TIDELINE_TRY(const Bytes bytes, parse_bytes(text));
   if (bytes >= limits::kNodeMemoryBytesMin) return bytes;
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[units] {} of memory is too little for any segment (at least {}); write a "
+               fmt::format("{} of memory is too little for any segment (at least {}); write a "
                            "unit, as in 512MB",
                            format_bytes(bytes), format_bytes(limits::kNodeMemoryBytesMin))};
 }

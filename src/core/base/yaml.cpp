@@ -105,9 +105,15 @@ namespace {
 using Data = YamlNode::Data;
 using Kind = Data::Kind;
 
+Error yaml_error_at(const std::string& file, int line, int column, std::string message, std::string key = {}) {
+  return with_place({ErrorCode::kInvalidArgument, std::move(message)},
+                    {file, static_cast<std::uint32_t>(line), static_cast<std::uint32_t>(column), std::move(key)});
+}
+
 struct YamlError : std::exception {
-  explicit YamlError(std::string text) : message(std::move(text)) {}
-  std::string message;
+  YamlError(const std::string& file, int line, int column, std::string message)
+      : error(yaml_error_at(file, line, column, std::move(message))) {}
+  Error error;
 };
 
 // Builds the tree from parser events, so that depth and duplicates are checked while reading.
@@ -163,7 +169,7 @@ class Builder final : public YAML::EventHandler {
 
  private:
   [[noreturn]] void fail(const YAML::Mark& mark, const std::string& message) const {
-    throw YamlError(fmt::format("{}:{}:{}: {}", source_->file, mark.line + 1, mark.column + 1, message));
+    throw YamlError(source_->file, mark.line + 1, mark.column + 1, message);
   }
   void remember(YAML::anchor_t anchor, const std::shared_ptr<Data>& node) {
     if (anchor != 0) anchors_[anchor] = node;
@@ -215,8 +221,7 @@ class Builder final : public YAML::EventHandler {
     map.entries.erase(found);
     const auto take = [&](const Data& from) {
       if (from.kind != Kind::kMap)
-        throw YamlError(
-            fmt::format("{}:{}:{}: '<<' takes a map of keys, or a list of them", source_->file, map.line, map.column));
+        throw YamlError(source_->file, map.line, map.column, "'<<' takes a map of keys, or a list of them");
       for (const auto& entry : from.entries)
         if (seen_.back().insert(entry.first).second) map.entries.push_back(entry);
     };
@@ -231,13 +236,12 @@ class Builder final : public YAML::EventHandler {
     open_.back()->size += node->size;
     // Without aliases a file has fewer values than bytes.
     if (open_.back()->size > limits::kYamlFileBytesMax)
-      throw YamlError(fmt::format("{}:{}:{}: with its aliases expanded, it has more than {} values", source_->file, node->line,
-                                  node->column, limits::kYamlFileBytesMax));
+      throw YamlError(source_->file, node->line, node->column, fmt::format("with its aliases expanded, it has more than {} values", limits::kYamlFileBytesMax));
     if (open_.back()->kind == Kind::kList) {
       open_.back()->items.push_back(std::move(node));
     } else {
       if (!key_given_.back())
-        throw YamlError(fmt::format("{}:{}:{}: a key must be plain text", source_->file, node->line, node->column));
+        throw YamlError(source_->file, node->line, node->column, "a key must be plain text");
       open_.back()->entries.emplace_back(std::move(keys_.back()), std::move(node));
       keys_.back().clear();
       key_given_.back() = false;
@@ -327,8 +331,7 @@ Error YamlNode::error(std::string_view message) const {
   const auto found = data_->source->odd_lines.find(data_->line);
   std::string odd = data_->kind == Kind::kMissing || found == data_->source->odd_lines.end() ? "" : found->second;
   if (message.find(odd) != std::string_view::npos) odd.clear();
-  return Error{ErrorCode::kInvalidArgument, fmt::format("{}:{}:{}: {}{}{}{}", data_->source->file, data_->line, data_->column,
-                                                        path_, path_.empty() ? "" : ": ", message, odd)};
+  return yaml_error_at(data_->source->file, data_->line, data_->column, std::string(message) + odd, path_);
 }
 
 namespace {
@@ -504,10 +507,10 @@ Result<YamlNode> parse_documents(std::string_view bytes, std::string_view name, 
       return Error{ErrorCode::kInvalidArgument, fmt::format("{}: nested too deeply", file)};
   }
   const auto source = yaml_source(file, text);
-  const auto mistake = [&](std::string message) {
+  const auto mistake = [&](Error error) {
     if (is_json(source->text))
       if (auto json = parse_json(source->text, file); !json) return std::move(json).error();
-    return Error{ErrorCode::kInvalidArgument, std::move(message)};
+    return error;
   };
   try {
     std::istringstream stream(source->text);
@@ -517,12 +520,11 @@ Result<YamlNode> parse_documents(std::string_view bytes, std::string_view name, 
       return Error{ErrorCode::kInvalidArgument, fmt::format("{}: the file is empty", file)};
     if (!may_have_more) (void)parser.HandleNextDocument(builder);  // says where a second document begins
     return YamlNode(builder.root, "");
-  } catch (const YamlError& error) {
+  } catch (const YamlError& thrown) {
     // A comment of JSON's friends may pass for a key.
-    if (source->text.starts_with('/')) return mistake(error.message);
-    return Error{ErrorCode::kInvalidArgument, error.message};
+    return source->text.starts_with('/') ? mistake(thrown.error) : thrown.error;
   } catch (const YAML::Exception& error) {
-    return mistake(fmt::format("{}:{}:{}: {}", file, error.mark.line + 1, error.mark.column + 1,
+    return mistake(yaml_error_at(file, error.mark.line + 1, error.mark.column + 1,
                                syntax_error(source->text, error.mark.line + 1, error.msg)));
   } catch (const std::exception& error) {
     return Error{ErrorCode::kInvalidArgument, fmt::format("{}: {}", file, error.what())};

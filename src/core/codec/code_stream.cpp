@@ -61,7 +61,7 @@ std::optional<std::string> CodeStream::encode(std::span<const std::int64_t> shap
 }
 
 Result<Buffer> CodeStream::decode(std::span<const std::int64_t> shape, std::string_view packet) {
-  const Error damaged{ErrorCode::kCorrupt, "[codec] a packet of codes is damaged, or not of the announced shape"};
+  const Error damaged{ErrorCode::kCorrupt, "a packet of codes is damaged, or not of the announced shape"};
   if (!is_code_packet(packet) || packet.size() < kResidualsAt || !is_streamable_code(DType::kInt8, shape)) return damaged;
   TIDELINE_TRY(const PacketRun::Position position, run_.begin_decoding(packet));
   std::uint32_t size = 0;

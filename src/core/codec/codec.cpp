@@ -70,7 +70,7 @@ Result<Codec> find_scaled_video(std::string_view name) {
   const auto found = std::ranges::find(video_names(), name);
   if (found == video_names().end())
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[codec] '{}': expected h264:CRF with a rate factor from 1 (best) to {}, such as h264:23, "
+                 fmt::format("'{}': expected h264:CRF with a rate factor from 1 (best) to {}, such as h264:23, "
                              "or h264:qpN with a quantiser from {} (best) to {}, such as h264:qp32",
                              printable(name), kRateFactorMax, kQuantiserMin, kQuantiserMax)};
   return Codec{.scheme = kScaledVideo, .quality = static_cast<std::uint8_t>(found - video_names().begin() + 1)};
@@ -80,7 +80,7 @@ Result<Codec> find_jpeg(std::string_view name) {
   const auto found = std::find(jpeg_names().begin(), jpeg_names().end(), name);
   if (found == jpeg_names().end())
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[codec] '{}': expected jpeg:QUALITY with a quality from 1 to {}, such as {}", printable(name),
+                 fmt::format("'{}': expected jpeg:QUALITY with a quality from 1 to {}, such as {}", printable(name),
                              kJpegQualityMax, kDefaultJpegCodec)};
   return Codec{.scheme = Scheme::kJpeg, .quality = static_cast<std::uint8_t>(found - jpeg_names().begin() + 1)};
 }
@@ -94,13 +94,13 @@ Result<Codec> find_codec(std::string_view name) {
   if (names_scaled_video(name))
     return Error{
         ErrorCode::kUnsupported,
-        "[codec] h264 cannot be measured on one sample: use it with `run --codec`, or measure it with `plan --max-loss`"};
+        "h264 cannot be measured on one sample: use it with `run --codec`, or measure it with `plan --max-loss`"};
   std::vector<std::string_view> names;
   for (const NamedCodec& known : kCodecs) {
     if (known.name == name) return known.codec;
     names.push_back(known.name);
   }
-  return Error{ErrorCode::kUnsupported, fmt::format("[codec] there is no codec '{}'; there are {}, jpeg:QUALITY", printable(name),
+  return Error{ErrorCode::kUnsupported, fmt::format("there is no codec '{}'; there are {}, jpeg:QUALITY", printable(name),
                                                     fmt::join(names, ", "))};
 }
 

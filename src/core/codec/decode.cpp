@@ -17,7 +17,7 @@ namespace {
 
 static_assert(std::endian::native == std::endian::little, "numbers are copied as they are");
 
-Error corrupt(const std::string& what) { return Error{ErrorCode::kCorrupt, "[codec] an encoded tensor " + what}; }
+Error corrupt(const std::string& what) { return Error{ErrorCode::kCorrupt, "an encoded tensor " + what}; }
 
 // The groups of what the head says, which has been checked.
 Groups groups_of(const EncodedHead& head) {
@@ -65,7 +65,7 @@ Result<EncodedHead> read_encoded_head(std::span<const std::byte> encoded) {
   if (std::memcmp(start, "TLC", 3) != 0) return corrupt("does not begin with TLC");
   if (start[3] != 1)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[codec] an encoded tensor is version {}, this build reads version 1", start[3])};
+                 fmt::format("an encoded tensor is version {}, this build reads version 1", start[3])};
   EncodedHead head;
   const auto scheme = static_cast<Scheme>(start[4]);
   const bool is_jpeg = scheme == Scheme::kJpeg;
@@ -116,7 +116,7 @@ Status decode(const EncodedHead& head, std::span<const std::byte> encoded, std::
   const bool is_packed = head.used.packing != Packing::kNone;
   if (reinterpret_cast<std::uintptr_t>(encoded.data()) % 8 != 0 || into.size() != head.bytes ||
       (is_packed && head.used.is_lossy() && scratch.size() < head.body_bytes))
-    return Error{ErrorCode::kInternal, "[codec] the buffer does not match the size of the encoded tensor"};
+    return Error{ErrorCode::kInternal, "the buffer does not match the size of the encoded tensor"};
   if (is_packed) {
     const std::span<std::byte> plain = head.used.is_lossy() ? scratch.first(head.body_bytes) : into;
     TIDELINE_CHECK_OK(unpack(head, body, plain));
@@ -138,7 +138,7 @@ Status decode(const EncodedHead& head, std::span<const std::byte> encoded, std::
 Result<Tensor> decode(std::span<const std::byte> encoded, std::string_view name, Bytes bytes_max) {
   TIDELINE_TRY(const EncodedHead head, read_encoded_head(encoded));
   if (head.bytes > bytes_max)
-    return Error{ErrorCode::kOverloaded, fmt::format("[codec] an encoded tensor of {} is above the limit of {}",
+    return Error{ErrorCode::kOverloaded, fmt::format("an encoded tensor of {} is above the limit of {}",
                                                      format_bytes(head.bytes), format_bytes(bytes_max))};
   Buffer aligned;
   if (reinterpret_cast<std::uintptr_t>(encoded.data()) % 8 != 0) {

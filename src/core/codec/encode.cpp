@@ -134,7 +134,7 @@ void write_head(const Codec& used, const TensorSpec& spec, std::uint64_t body_by
   std::memcpy(to + 8 + 8 * spec.shape.size(), &body_bytes, 8);
 }
 
-Error no_room() { return Error{ErrorCode::kInternal, "[codec] the buffer is too small for the encoded tensor"}; }
+Error no_room() { return Error{ErrorCode::kInternal, "the buffer is too small for the encoded tensor"}; }
 
 }  // namespace
 
@@ -154,7 +154,7 @@ Result<std::size_t> encode(const Codec& codec, const TensorView& tensor, std::sp
   TIDELINE_TRY(const Bytes raw_bytes, byte_size(spec.dtype, spec.shape));
   if (raw_bytes != tensor.bytes.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[codec] a tensor of {} has {} bytes, expected {}", describe(spec), tensor.bytes.size(), raw_bytes)};
+                 fmt::format("a tensor of {} has {} bytes, expected {}", describe(spec), tensor.bytes.size(), raw_bytes)};
   const std::size_t head = encoded_head_bytes(spec.shape.size());
   if (into.size() < head + raw_bytes) return no_room();
   if (codec.scheme == Scheme::kJpeg && holds_images(spec.dtype, spec.shape)) {

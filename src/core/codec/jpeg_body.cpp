@@ -18,7 +18,7 @@ ImageView image_of(std::span<const std::int64_t> shape) {
 
 std::size_t bytes_of(const ImageView& image) { return std::size_t{image.width} * image.height * image.channels; }
 
-Error bad_jpeg(const std::string& what) { return Error{ErrorCode::kCorrupt, "[codec] a JPEG-encoded tensor " + what}; }
+Error bad_jpeg(const std::string& what) { return Error{ErrorCode::kCorrupt, "a JPEG-encoded tensor " + what}; }
 
 }  // namespace
 

@@ -5,7 +5,7 @@
 #include <random>
 #include <utility>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 
 namespace tideline {
 namespace {
@@ -34,7 +34,7 @@ Result<PacketRun::Position> PacketRun::begin_decoding(std::string_view packet) {
   std::memcpy(&position.run, &packet[kRunAt], sizeof position.run);
   std::memcpy(&position.number, &packet[kNumberAt], sizeof position.number);
   if (!position.is_key() && (position.run != run_ || position.number != next_))
-    return video_gap("[codec] an earlier frame of the stream is missing");
+    return video_gap("an earlier frame of the stream is missing");
   restart();
   return position;
 }

@@ -34,7 +34,7 @@ std::string_view to_string(ImageFormat format) {
 
 Result<ImageInfo> image_info(std::span<const std::byte> file) {
   if (file.size() > limits::kImageFileBytesMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[image] the file has {}, above the limit of {}",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the file has {}, above the limit of {}",
                                                           format_bytes(file.size()), format_bytes(limits::kImageFileBytesMax))};
   const std::string_view text(reinterpret_cast<const char*>(file.data()), file.size());
   ImageInfo info{.format = image_format(file)};
@@ -49,12 +49,12 @@ Result<ImageInfo> image_info(std::span<const std::byte> file) {
     }
     case ImageFormat::kUnknown:
       return Error{ErrorCode::kCorrupt,
-                   file.empty() ? "[image] the file is empty" : "[image] the file is neither JPEG nor PNG" + mistaken_for(text)};
+                   file.empty() ? "the file is empty" : "the file is neither JPEG nor PNG" + mistaken_for(text)};
   }
   const std::uint64_t pixels = std::uint64_t{info.width} * info.height;
-  if (pixels == 0) return Error{ErrorCode::kCorrupt, "[image] the image has no pixels"};
+  if (pixels == 0) return Error{ErrorCode::kCorrupt, "the image has no pixels"};
   if (pixels > limits::kImagePixelsMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[image] the image has {}x{} pixels, above the limit of {}", info.width,
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the image has {}x{} pixels, above the limit of {}", info.width,
                                                           info.height, limits::kImagePixelsMax)};
   return info;
 }

@@ -11,7 +11,7 @@ namespace tideline {
 
 Result<std::vector<std::byte>> encode_jpeg(const ImageView& image, int quality) {
   const std::unique_ptr<void, int (*)(tjhandle)> encoder(tjInitCompress(), tjDestroy);
-  if (!encoder) return Error{ErrorCode::kInternal, "[image] the JPEG encoder cannot be created"};
+  if (!encoder) return Error{ErrorCode::kInternal, "the JPEG encoder cannot be created"};
   const bool is_grey = image.channels == 1;
   unsigned char* made = nullptr;
   unsigned long size = 0;
@@ -20,7 +20,7 @@ Result<std::vector<std::byte>> encode_jpeg(const ImageView& image, int quality) 
                                  std::clamp(quality, 1, 100), 0);
   const std::unique_ptr<unsigned char, void (*)(unsigned char*)> owner(made, tjFree);
   if (status != 0)
-    return Error{ErrorCode::kInvalidArgument, std::string("[image] cannot be written as JPEG: ") + tjGetErrorStr2(encoder.get())};
+    return Error{ErrorCode::kInvalidArgument, std::string("cannot be written as JPEG: ") + tjGetErrorStr2(encoder.get())};
   std::vector<std::byte> file(size);
   std::memcpy(file.data(), made, size);
   return file;
@@ -33,7 +33,7 @@ Result<Image> cut_out(const ImageView& image, const std::array<double, 8>& corne
   const double longest = std::hypot(image.width, image.height) + 1;
   // A corner that is no number makes a side that is none, and fails the comparisons.
   if (!(length >= 1 && height >= 1 && length <= longest && height <= longest))
-    return Error{ErrorCode::kInvalidArgument, "[image] this region of the image is empty"};
+    return Error{ErrorCode::kInvalidArgument, "this region of the image is empty"};
   Image part{
       static_cast<std::uint32_t>(std::lround(length)), static_cast<std::uint32_t>(std::lround(height)), image.channels, {}};
   part.pixels = Buffer(std::size_t{part.width} * part.height * part.channels);

@@ -21,7 +21,7 @@ constexpr std::size_t kEntryBytes = 12;
 Error corrupt(std::string_view what) {
   return Error{
       ErrorCode::kCorrupt,
-      fmt::format("[image] damaged EXIF data: {}; remove 'orientation: exif' from the input section, or repair the file", what)};
+      fmt::format("damaged EXIF data: {}; remove 'orientation: exif' from the input section, or repair the file", what)};
 }
 
 // Whole numbers in the byte order of a TIFF header.

@@ -27,8 +27,8 @@ Error corrupt(const Decoder& decoder) {
   // Such as 12 bits for each colour.
   if (reason.find("nsupported") != std::string::npos)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[image] unsupported JPEG variant ({}): save it again as a standard JPEG", reason)};
-  return Error{ErrorCode::kCorrupt, fmt::format("[image] damaged JPEG: {}", reason)};
+                 fmt::format("unsupported JPEG variant ({}): save it again as a standard JPEG", reason)};
+  return Error{ErrorCode::kCorrupt, fmt::format("damaged JPEG: {}", reason)};
 }
 
 // An upper bound on the number of passes over the picture. Inside compressed data 0xff is always followed by 0 or a restart
@@ -76,7 +76,7 @@ struct Header {
 };
 
 Result<Header> read_header(const Decoder& decoder, std::span<const std::byte> file) {
-  if (!decoder) return Error{ErrorCode::kInternal, "[image] the JPEG decoder cannot be created"};
+  if (!decoder) return Error{ErrorCode::kInternal, "the JPEG decoder cannot be created"};
   int width = 0;
   int height = 0;
   int subsampling = -1;
@@ -85,7 +85,7 @@ Result<Header> read_header(const Decoder& decoder, std::span<const std::byte> fi
   // then.
   const int status = tjDecompressHeader3(decoder.get(), bytes_of(file), file.size(), &width, &height, &subsampling, &colours);
   if (status != 0 && (width <= 0 || height <= 0)) return corrupt(decoder);
-  if (width <= 0 || height <= 0) return Error{ErrorCode::kCorrupt, "[image] damaged JPEG: no size"};
+  if (width <= 0 || height <= 0) return Error{ErrorCode::kCorrupt, "damaged JPEG: no size"};
   return Header{{ImageFormat::kJpeg, static_cast<std::uint32_t>(width), static_cast<std::uint32_t>(height)},
                 colours == TJCS_CMYK || colours == TJCS_YCCK};
 }
@@ -125,7 +125,7 @@ Result<Image> decode_jpeg(std::span<const std::byte> file, const ImageInfo& info
   const std::uint64_t pixels = std::uint64_t{info.width} * info.height;
   if (scans_at_most(file) > limits::kImageScanPixelsMax / pixels)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[image] the JPEG has too many scans for its {}x{} pixels", info.width, info.height)};
+                 fmt::format("the JPEG has too many scans for its {}x{} pixels", info.width, info.height)};
   const Decoder decoder(tjInitDecompress());
   TIDELINE_TRY(const Header header, read_header(decoder, file));
   const std::uint32_t reduction = reduction_of(info, reduction_max);

@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t kSignatureBytes = 8;
 constexpr std::size_t kHeaderBytes = 13;  // of IHDR
 
-Error corrupt(std::string_view reason) { return Error{ErrorCode::kCorrupt, fmt::format("[image] damaged PNG: {}", reason)}; }
+Error corrupt(std::string_view reason) { return Error{ErrorCode::kCorrupt, fmt::format("damaged PNG: {}", reason)}; }
 
 std::uint32_t big_endian(const std::byte* at) {
   return std::to_integer<std::uint32_t>(at[0]) << 24 | std::to_integer<std::uint32_t>(at[1]) << 16 |

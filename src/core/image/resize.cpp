@@ -13,7 +13,7 @@ Result<Image> resize_image(const ImageView& image, std::uint32_t width, std::uin
   const auto is_sane = [](std::uint64_t w, std::uint64_t h) { return w > 0 && h > 0 && w <= limits::kImagePixelsMax / h; };
   if (!is_sane(image.width, image.height) || !is_sane(width, height) || (image.channels != 1 && image.channels != 3))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[image] cannot resize {}x{} pixels of {} channels to {}x{} (at most {} pixels, 1 or 3 channels)",
+                 fmt::format("cannot resize {}x{} pixels of {} channels to {}x{} (at most {} pixels, 1 or 3 channels)",
                              image.width, image.height, image.channels, width, height, limits::kImagePixelsMax)};
   double scale_x = static_cast<double>(image.width) / width;
   double scale_y = static_cast<double>(image.height) / height;
@@ -23,7 +23,7 @@ Result<Image> resize_image(const ImageView& image, std::uint32_t width, std::uin
   const std::uint32_t bottom = rows.spans.back().first + rows.spans.back().count;
   if (!is_sane(width, bottom - top))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[image] cannot resize {}x{} pixels to {}x{}: the sizes differ too much", image.width, image.height,
+                 fmt::format("cannot resize {}x{} pixels to {}x{}: the sizes differ too much", image.width, image.height,
                              width, height)};
 
   // The width first, and only of the rows that are needed. A pass that would copy its input is skipped.

@@ -21,7 +21,7 @@ constexpr std::uint64_t kSourceChunkBytes = 128 << 10;
 
 Error unwritable_in(const std::string& place) {
   return {ErrorCode::kOverloaded,
-          fmt::format("[files] cannot write to '{}': {}", printable(place), std::generic_category().message(errno))};
+          fmt::format("cannot write to '{}': {}", printable(place), std::generic_category().message(errno))};
 }
 
 Status write_chunk(const Descriptor& file, std::string_view bytes, const std::string& place) {
@@ -55,13 +55,13 @@ struct ByteSource::File {
       if (got < 0 && errno == EINTR) continue;
       if (got < 0)
         return Error{ErrorCode::kCorrupt,
-                     fmt::format("[files] cannot read '{}': {}", printable(name), std::generic_category().message(errno))};
+                     fmt::format("cannot read '{}': {}", printable(name), std::generic_category().message(errno))};
       if (got == 0) break;
       done += static_cast<std::uint64_t>(got);
     }
     if (done == size && (!checksums.empty() || is_unchanged())) return {};
     return Error{ErrorCode::kCorrupt,
-                 fmt::format("[files] '{}' was overwritten or truncated while in use: load it again", printable(name))};
+                 fmt::format("'{}' was overwritten or truncated while in use: load it again", printable(name))};
   }
 
   Status read(std::uint64_t offset, std::uint64_t size, char* target) const {
@@ -73,7 +73,7 @@ struct ByteSource::File {
       TIDELINE_CHECK_OK(read_plain(begin, chunk.size(), chunk.data()));
       if (std::hash<std::string_view>()(chunk) != checksums[number])
         return Error{ErrorCode::kCorrupt,
-                     fmt::format("[files] '{}' was damaged on the disk: restart this program", printable(name))};
+                     fmt::format("'{}' was damaged on the disk: restart this program", printable(name))};
       done += chunk.copy(target + done, size - done, offset + done - begin);
     }
     return {};

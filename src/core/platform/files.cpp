@@ -36,9 +36,9 @@ Result<std::string> read_exactly(int fd, std::uint64_t offset, std::uint64_t len
     const std::uint64_t want = std::min<std::uint64_t>(length - done, 1u << 30);
     const ssize_t got = ::pread(fd, bytes.data() + done, want, static_cast<off_t>(offset + done));
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return Error{ErrorCode::kInternal, fmt::format("[files] cannot read '{}': {}", printable(path), reason())};
+    if (got < 0) return Error{ErrorCode::kInternal, fmt::format("cannot read '{}': {}", printable(path), reason())};
     if (got == 0)
-      return Error{ErrorCode::kCorrupt, fmt::format("[files] '{}' became shorter while it was read", printable(path))};
+      return Error{ErrorCode::kCorrupt, fmt::format("'{}' became shorter while it was read", printable(path))};
     done += static_cast<std::uint64_t>(got);
   }
   return bytes;
@@ -47,13 +47,13 @@ Result<std::string> read_exactly(int fd, std::uint64_t offset, std::uint64_t len
 Result<std::uint64_t> regular_size(int fd, const std::string& path, bool single_link) {
   struct stat status {};
   if (::fstat(fd, &status) != 0)
-    return Error{ErrorCode::kInternal, fmt::format("[files] cannot examine '{}': {}", printable(path), reason())};
+    return Error{ErrorCode::kInternal, fmt::format("cannot examine '{}': {}", printable(path), reason())};
   if (!S_ISREG(status.st_mode))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[files] '{}' is not a regular file", printable(path))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is not a regular file", printable(path))};
   if (single_link && status.st_nlink != 1)
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format("[files] '{}' has {} hard links; external data must be a file of its own", printable(path), status.st_nlink)};
+        fmt::format("'{}' has {} hard links; external data must be a file of its own", printable(path), status.st_nlink)};
   return static_cast<std::uint64_t>(status.st_size);
 }
 
@@ -89,9 +89,9 @@ Descriptor open_step_by_step(const Descriptor& root, const std::string& relative
 Result<Descriptor> open_beneath(const std::string& folder, const std::string& relative) {
   if (relative.empty() || relative.front() == '/' || relative.find('\0') != std::string::npos)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[files] '{}' must be a relative path inside the model's folder", printable(relative))};
+                 fmt::format("'{}' must be a relative path inside the model's folder", printable(relative))};
   const Descriptor root(::open(folder.empty() ? "." : folder.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-  if (!root) return Error{ErrorCode::kNotFound, fmt::format("[files] cannot open folder '{}': {}", printable(folder), reason())};
+  if (!root) return Error{ErrorCode::kNotFound, fmt::format("cannot open folder '{}': {}", printable(folder), reason())};
   open_how how{};
   how.flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW;
   how.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS;
@@ -99,18 +99,18 @@ Result<Descriptor> open_beneath(const std::string& folder, const std::string& re
   if (!file && (errno == ENOSYS || errno == EPERM)) file = open_step_by_step(root, relative);
   if (file) return file;
   if (errno == ENOENT)
-    return Error{ErrorCode::kNotFound, fmt::format("[files] '{}' does not exist in the model's folder", printable(relative))};
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[files] '{}' is refused: external data must be a regular file inside "
+    return Error{ErrorCode::kNotFound, fmt::format("'{}' does not exist in the model's folder", printable(relative))};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is refused: external data must be a regular file inside "
                                                         "the model's folder, reached without symbolic links ({})",
                                                         printable(relative), reason())};
 }
 
 Result<std::pair<Descriptor, std::uint64_t>> open_bounded(const std::string& path, std::uint64_t bytes_max) {
   Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-  if (!file) return Error{ErrorCode::kNotFound, fmt::format("[files] cannot open '{}': {}", shown_value(path), reason())};
+  if (!file) return Error{ErrorCode::kNotFound, fmt::format("cannot open '{}': {}", shown_value(path), reason())};
   TIDELINE_TRY(const std::uint64_t size, regular_size(file.get(), path, false));
   if (size > bytes_max)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[files] '{}' has {}, above the limit of {}", printable(path),
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' has {}, above the limit of {}", printable(path),
                                                           format_bytes(size), format_bytes(bytes_max))};
   return std::pair(std::move(file), size);
 }
@@ -156,7 +156,7 @@ Status write_and_rename(const std::string& path, std::string_view bytes, bool is
   static std::atomic<unsigned> count{0};
   const std::string temporary = in_place ? name : fmt::format("{}.{}-{}.tmp", name, ::getpid(), count++);
   const auto failed = [&](const char* what) {
-    Error error{ErrorCode::kInvalidArgument, fmt::format("[files] cannot {} '{}': {}", what, printable(path), reason())};
+    Error error{ErrorCode::kInvalidArgument, fmt::format("cannot {} '{}': {}", what, printable(path), reason())};
     if (!in_place) ::unlink(temporary.c_str());
     return error;
   };
@@ -188,7 +188,7 @@ Status sync_folder(const std::string& folder) {
   const Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   // Some file systems cannot sync a folder, and say so: nothing can be done about it.
   if (!opened || (::fsync(opened.get()) != 0 && errno != EINVAL && errno != EROFS))
-    return Error{ErrorCode::kInternal, fmt::format("[files] cannot sync folder '{}': {}", printable(folder), reason())};
+    return Error{ErrorCode::kInternal, fmt::format("cannot sync folder '{}': {}", printable(folder), reason())};
   return {};
 }
 
@@ -199,7 +199,7 @@ Result<std::vector<std::string>> list_files(const std::string& folder) {
        it.increment(status))
     if (it->is_regular_file(status)) names.push_back(it->path().filename().string());
   if (status)
-    return Error{ErrorCode::kNotFound, fmt::format("[files] cannot list '{}': {}", printable(folder), status.message())};
+    return Error{ErrorCode::kNotFound, fmt::format("cannot list '{}': {}", printable(folder), status.message())};
   std::sort(names.begin(), names.end());
   return names;
 }
@@ -209,7 +209,7 @@ Status make_folders(const std::string& path) {
   std::filesystem::create_directories(path, status);
   if (status)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[files] cannot create folder '{}': {}", printable(path), status.message())};
+                 fmt::format("cannot create folder '{}': {}", printable(path), status.message())};
   return {};
 }
 
@@ -218,10 +218,10 @@ Result<std::string> read_beneath(const std::string& folder, const std::string& r
   TIDELINE_TRY(const Descriptor file, open_beneath(folder, relative));
   TIDELINE_TRY(const std::uint64_t size, regular_size(file.get(), relative, true));
   if (offset > size || length > size - offset)
-    return Error{ErrorCode::kCorrupt, fmt::format("[files] '{}' has {} bytes, but bytes {} to {} were requested",
+    return Error{ErrorCode::kCorrupt, fmt::format("'{}' has {} bytes, but bytes {} to {} were requested",
                                                   printable(relative), size, offset, offset + length)};
   if (length > bytes_max)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[files] {} of '{}' are above the limit of {}", format_bytes(length),
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} of '{}' are above the limit of {}", format_bytes(length),
                                                           printable(relative), format_bytes(bytes_max))};
   return read_exactly(file.get(), offset, length, relative);
 }

@@ -35,7 +35,7 @@ Result<sockaddr_un> local_address(const std::string& path) {
     return Error{
         ErrorCode::kInvalidArgument,
         fmt::format(
-            "[control] the path of a control socket must have 1 to {} bytes, but '{}' has {}: give a shorter one with --socket",
+            "the path of a control socket must have 1 to {} bytes, but '{}' has {}: give a shorter one with --socket",
             sizeof address.sun_path - 1, printable(path), path.size())};
   std::memcpy(address.sun_path, path.data(), path.size());
   return address;
@@ -65,16 +65,16 @@ class LocalListener::Lock {
       // A lock is empty: what holds something is somebody's file, and would be deleted in the end.
       if (!file || ::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_size != 0)
         return Error{!file && (errno == EMFILE || errno == ENFILE) ? ErrorCode::kOverloaded : ErrorCode::kInvalidArgument,
-                     fmt::format("[control] cannot create the lock file {}: {}; give another path with --socket", printable(path),
+                     fmt::format("cannot create the lock file {}: {}; give another path with --socket", printable(path),
                                  file ? "another file exists at that path" : std::strerror(errno))};
       if (::flock(file.get(), LOCK_EX | LOCK_NB) != 0)
         return Error{ErrorCode::kOverloaded,
-                     fmt::format("[control] this fleet is already running: another process holds {}", printable(path))};
+                     fmt::format("this fleet is already running: another process holds {}", printable(path))};
       const Place own{status.st_dev, status.st_ino};
       if (place_of(path) == own) return std::unique_ptr<Lock>(new Lock(path, std::move(file), own));
     }
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[control] cannot lock {}: other processes keep replacing it", printable(path))};
+                 fmt::format("cannot lock {}: other processes keep replacing it", printable(path))};
   }
   ~Lock() {
     if (place_of(path_) == place_) ::unlink(path_.c_str());
@@ -102,7 +102,7 @@ Result<std::unique_ptr<LocalListener>> LocalListener::open(const std::string& pa
   struct stat there {};
   const auto is_other = [&] { return ::lstat(path.c_str(), &there) == 0 && !S_ISSOCK(there.st_mode); };
   const Error other{ErrorCode::kInvalidArgument,
-                    fmt::format("[control] {} exists and is not a socket: give another path with --socket", printable(path))};
+                    fmt::format("{} exists and is not a socket: give another path with --socket", printable(path))};
   if (is_other()) return other;
   std::unique_ptr<LocalListener> listener(new LocalListener(path, limits));
   TIDELINE_TRY(listener->lock_, Lock::take(path + ".lock"));
@@ -112,11 +112,11 @@ Result<std::unique_ptr<LocalListener>> LocalListener::open(const std::string& pa
     // Only nobody at all refuses: every other error may hide somebody who listens.
     if (!probe || connects(probe, address) || errno != ECONNREFUSED)
       return Error{ErrorCode::kOverloaded,
-                   fmt::format("[control] this fleet is already running: another process listens at {}", printable(path))};
+                   fmt::format("this fleet is already running: another process listens at {}", printable(path))};
     ::unlink(path.c_str());
   }
   listener->socket_ = local_socket(SOCK_NONBLOCK);
-  if (!listener->socket_) return Error{ErrorCode::kOverloaded, "[control] cannot create a socket"};
+  if (!listener->socket_) return Error{ErrorCode::kOverloaded, "cannot create a socket"};
   const mode_t mask = ::umask(0177);
   const bool bound = ::bind(listener->socket_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
   const int reason = errno;
@@ -124,7 +124,7 @@ Result<std::unique_ptr<LocalListener>> LocalListener::open(const std::string& pa
   if (bound) listener->place_ = place_of(path);
   if (!bound || ::listen(listener->socket_.get(), 64) != 0)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[control] cannot listen at {}: {}", printable(path), std::strerror(bound ? errno : reason))};
+                 fmt::format("cannot listen at {}: {}", printable(path), std::strerror(bound ? errno : reason))};
   return listener;
 }
 
@@ -202,7 +202,7 @@ Result<std::string> ask_local(const std::string& path, std::string_view line, st
                               const CancelToken& cancel) {
   TIDELINE_TRY(const sockaddr_un address, local_address(path));
   const Descriptor socket = local_socket(0);
-  const Error nobody{ErrorCode::kDisconnected, fmt::format("[control] no coordinator is listening at {}", printable(path))};
+  const Error nobody{ErrorCode::kDisconnected, fmt::format("no coordinator is listening at {}", printable(path))};
   if (!socket || !connects(socket, address)) return nobody;
   const std::string whole = std::string(line) + '\n';
   for (std::size_t sent = 0; sent < whole.size();) {
@@ -218,18 +218,18 @@ Result<std::string> ask_local(const std::string& path, std::string_view line, st
     const int ready = ::poll(&watched, 1, local_poll_ms(deadline));
     if (ready < 0 && errno == EINTR) continue;
     if (ready == 0 && cancel.cancelled())
-      return Error{ErrorCode::kCancelled, "[control] interrupted; the coordinator may still carry out the request"};
+      return Error{ErrorCode::kCancelled, "interrupted; the coordinator may still carry out the request"};
     if (ready == 0 && std::chrono::steady_clock::now() < deadline) continue;
     if (ready == 0)
       return Error{ErrorCode::kDeadlineExceeded,
-                   fmt::format("[control] timed out waiting for a response at {}", printable(path))};
+                   fmt::format("timed out waiting for a response at {}", printable(path))};
     const ssize_t got = ::recv(socket.get(), piece, sizeof piece, 0);
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0)
       return Error{answer.empty() ? ErrorCode::kDisconnected : ErrorCode::kCorrupt,
-                   fmt::format("[control] {} closed the connection before the response was complete", printable(path))};
+                   fmt::format("{} closed the connection before the response was complete", printable(path))};
     answer.append(piece, static_cast<std::size_t>(got));
-    if (answer.size() > answer_bytes_max) return Error{ErrorCode::kCorrupt, "[control] the response is too long"};
+    if (answer.size() > answer_bytes_max) return Error{ErrorCode::kCorrupt, "the response is too long"};
     if (const std::size_t end = answer.find('\n'); end != std::string::npos) return answer.substr(0, end);
   }
 }

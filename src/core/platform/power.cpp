@@ -25,7 +25,7 @@ constexpr int kChannelsMax = 8;
 // another unit (Documentation/hwmon/ina3221.rst of the kernel).
 constexpr int kChannelsOfIna3221 = 3;
 
-Error no_power(std::string message) { return {ErrorCode::kNotFound, "[power] " + std::move(message)}; }
+Error no_power(std::string message) { return {ErrorCode::kNotFound, std::move(message)}; }
 
 // The first line, without what ends it; nullopt when it cannot be read.
 std::optional<std::string> line_of(const std::string& path) {
@@ -88,7 +88,7 @@ Result<PowerMeter> PowerMeter::find_counters(const std::string& root) {
   }
   if (meter.counters_.empty() && is_hidden)
     return Error{ErrorCode::kNotFound,
-                 "[power] the processor's energy counters in " + printable(folder, 400) +
+                 "the processor's energy counters in " + printable(folder, 400) +
                      " may not be read: run as root, or give this user read access to energy_uj",
                  ErrorReason::kCountersHidden};
   if (meter.counters_.empty()) return no_power("no energy counters in " + printable(folder, 400));

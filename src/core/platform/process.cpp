@@ -40,7 +40,7 @@ constexpr rlim_t kDescriptorsMost = 1u << 20;
 Error no_resource(const char* what) {
   const bool is_at_limit = errno == EMFILE;
   const std::string why = is_at_limit ? open_file_limit_text() : std::strerror(errno);
-  return {ErrorCode::kOverloaded, fmt::format("[process] cannot create a {}: {}", what, why),
+  return {ErrorCode::kOverloaded, fmt::format("cannot create a {}: {}", what, why),
           is_at_limit ? ErrorReason::kOpenFileLimit : ErrorReason::kNone};
 }
 
@@ -172,7 +172,7 @@ Result<Descriptor> open_input(const std::optional<std::string>& text) {
   if (!text) return Descriptor();
   if (text->size() > limits::kProcessInputBytesMax)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[process] at most {} bytes can be handed to a program", limits::kProcessInputBytesMax)};
+                 fmt::format("at most {} bytes can be handed to a program", limits::kProcessInputBytesMax)};
   TIDELINE_TRY(Pipe pipe, Pipe::make());
   // Every pipe has room for that, so this does not wait for a reader.
   if (::write(pipe.write.get(), text->data(), text->size()) != static_cast<ssize_t>(text->size())) return no_resource("pipe");
@@ -187,7 +187,7 @@ Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words,
     TIDELINE_TRY(output, Pipe::make());
     // Sources read a child's output; a command sink only writes to its input.
     if (is_reserved_descriptor(output.read.get()))
-      return Error{ErrorCode::kOverloaded, "[process] cannot create a pipe: " + open_file_limit_text(),
+      return Error{ErrorCode::kOverloaded, "cannot create a pipe: " + open_file_limit_text(),
                    ErrorReason::kOpenFileLimit};
   }
   std::vector<char*> arguments;
@@ -206,7 +206,7 @@ Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words,
     while (::waitpid(child, nullptr, 0) < 0 && errno == EINTR) {
     }
     return Error{ErrorCode::kNotFound,
-                 fmt::format("[process] cannot start '{}': {}", printable(words[0]), std::strerror(reason))};
+                 fmt::format("cannot start '{}': {}", printable(words[0]), std::strerror(reason))};
   }
   return std::pair{child, std::move(output)};
 }
@@ -217,7 +217,7 @@ Result<Descriptor> open_errors(const ProcessOptions& options) {
   errors.reset(::open(options.error_file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644));
   if (errors) return errors;
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[process] cannot write to '{}': {}", printable(options.error_file), std::strerror(errno))};
+               fmt::format("cannot write to '{}': {}", printable(options.error_file), std::strerror(errno))};
 }
 
 }  // namespace
@@ -300,11 +300,11 @@ Result<std::string> Process::read_line(SteadyTime deadline, const CancelToken& c
       unread_.erase(0, end + 1);
       return line;
     }
-    if (unread_.size() > limits::kProcessLineBytesMax) return Error{ErrorCode::kCorrupt, "[process] an output line is too long"};
-    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[process] interrupted"};
+    if (unread_.size() > limits::kProcessLineBytesMax) return Error{ErrorCode::kCorrupt, "an output line is too long"};
+    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     if (std::chrono::steady_clock::now() >= deadline)
-      return Error{ErrorCode::kDeadlineExceeded, "[process] timed out waiting for its output"};
-    if (!read_more(output_.get(), unread_, poll_ms(deadline))) return Error{ErrorCode::kDisconnected, "[process] it has exited"};
+      return Error{ErrorCode::kDeadlineExceeded, "timed out waiting for its output"};
+    if (!read_more(output_.get(), unread_, poll_ms(deadline))) return Error{ErrorCode::kDisconnected, "it has exited"};
   }
 }
 
@@ -366,9 +366,9 @@ Result<std::string> run_program(const std::vector<std::string>& words, SteadyTim
   while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
   }
   const std::string line = fmt::format("{}", fmt::join(words, " "));
-  if (!in_time) return Error{ErrorCode::kDeadlineExceeded, fmt::format("[process] '{}' took too long", printable(line, 200))};
+  if (!in_time) return Error{ErrorCode::kDeadlineExceeded, fmt::format("'{}' took too long", printable(line, 200))};
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return said;
-  return Error{ErrorCode::kUnsupported, fmt::format("[process] '{}' failed: {}", printable(line, 200), printable(said, 200))};
+  return Error{ErrorCode::kUnsupported, fmt::format("'{}' failed: {}", printable(line, 200), printable(said, 200))};
 }
 
 }  // namespace tideline

@@ -43,7 +43,7 @@ Result<TempFolder> TempFolder::make(std::string_view prefix, const std::string& 
   const fs::path base = in.empty() ? fs::temp_directory_path(unknown) : fs::path(in);
   if (unknown)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[files] there is no folder for temporary files (TMPDIR): {}", unknown.message())};
+                 fmt::format("there is no folder for temporary files (TMPDIR): {}", unknown.message())};
   std::error_code status;
   for (auto it = fs::directory_iterator(base, status); !status && it != fs::directory_iterator(); it.increment(status)) {
     const std::string name = it->path().filename().string();
@@ -54,7 +54,7 @@ Result<TempFolder> TempFolder::make(std::string_view prefix, const std::string& 
   std::string path = (base / fmt::format("{}-XXXXXX", prefix)).native();
   if (::mkdtemp(path.data()) == nullptr)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[files] cannot make a folder in '{}': {}", printable(base.native()), std::strerror(errno))};
+                 fmt::format("cannot make a folder in '{}': {}", printable(base.native()), std::strerror(errno))};
   TempFolder made;
   made.path_ = path;
   // Under its name only once it is held.
@@ -62,7 +62,7 @@ Result<TempFolder> TempFolder::make(std::string_view prefix, const std::string& 
   made.lock_.reset(::open(unnamed.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (!made.lock_ || ::flock(made.lock_.get(), LOCK_EX | LOCK_NB) != 0 ||
       ::rename(unnamed.c_str(), fmt::format("{}/{}", path, kLockName).c_str()) != 0)
-    return Error{ErrorCode::kOverloaded, fmt::format("[files] cannot write to '{}': {}", printable(path), std::strerror(errno))};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot write to '{}': {}", printable(path), std::strerror(errno))};
   return made;
 }
 

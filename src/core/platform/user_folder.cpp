@@ -50,11 +50,11 @@ class Listing {
       if ((is_folder && !is_around) || S_ISREG(entry.st_mode)) here.push_back({std::move(name), is_folder});
       if (here.size() + found_.size() > options_.entries_max)
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[files] '{}' has more than {} entries", printable(folder.string()), options_.entries_max)};
+                     fmt::format("'{}' has more than {} entries", printable(folder.string()), options_.entries_max)};
     }
     if (status)
       return Error{ErrorCode::kNotFound,
-                   fmt::format("[files] cannot list '{}': {}", printable(folder.string()), status.message())};
+                   fmt::format("cannot list '{}': {}", printable(folder.string()), status.message())};
     std::sort(here.begin(), here.end(), [](const UserEntry& a, const UserEntry& b) { return a.name < b.name; });
     for (const UserEntry& entry : here) {
       found_.push_back({prefix + entry.name, entry.is_folder});

@@ -23,7 +23,7 @@ Status check_writable(const std::string& folder, std::uint64_t bytes) {
   const Descriptor file(::mkostemp(name.data(), O_CLOEXEC));
   if (!file)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[files] cannot write into '{}': {}", printable(folder), std::strerror(errno))};
+                 fmt::format("cannot write into '{}': {}", printable(folder), std::strerror(errno))};
   // Some file systems cannot reserve room: there what they say is free must do.
   int failure = bytes > 0 && ::fallocate(file.get(), 0, 0, static_cast<off_t>(bytes)) != 0 ? errno : 0;
   if (failure != 0 && failure != ENOSPC && failure != EDQUOT && failure != EFBIG) {
@@ -33,7 +33,7 @@ Status check_writable(const std::string& folder, std::uint64_t bytes) {
   }
   ::unlink(name.c_str());
   if (failure == 0) return {};
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[files] cannot write {} into '{}': {}", format_bytes(bytes),
+  return Error{ErrorCode::kInvalidArgument, fmt::format("cannot write {} into '{}': {}", format_bytes(bytes),
                                                         printable(folder), std::strerror(failure))};
 }
 

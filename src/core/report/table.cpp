@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/report/svg.h"
 
@@ -53,7 +52,7 @@ void Table::add(std::vector<Cell> cells) {
   rows_.push_back({std::move(cells), ""});
 }
 
-void Table::add_note(std::string note) { rows_.push_back({{}, without_tags(note)}); }
+void Table::add_note(std::string note) { rows_.push_back({{}, std::move(note)}); }
 
 std::string Table::text(std::string_view indent) const {
   std::vector<std::size_t> widths;

@@ -128,7 +128,7 @@ std::optional<Database::FileId> Database::id_of(const std::string& path) {
 bool Database::is_in_place() const { return path_.empty() || (id_ && id_of(path_) == id_); }
 
 Error Database::error(ErrorCode code, std::string_view problem) const {
-  return {code, fmt::format("[store] the {} {} {}", format_.name, path_.empty() ? "in memory" : printable(path_, 400), problem)};
+  return {code, fmt::format("the {} {} {}", format_.name, path_.empty() ? "in memory" : printable(path_, 400), problem)};
 }
 
 Error Database::error(const SQLite::Exception& exception) const {
@@ -150,7 +150,7 @@ Result<std::string> set_aside(const std::string& path) {
   std::error_code failure, ignored;
   std::filesystem::rename(path, aside, failure);
   if (failure)
-    return Error{ErrorCode::kNotFound, fmt::format("[store] cannot rename {}: {}", printable(path, 400), failure.message())};
+    return Error{ErrorCode::kNotFound, fmt::format("cannot rename {}: {}", printable(path, 400), failure.message())};
   std::filesystem::remove(aside + "-wal", ignored);
   std::filesystem::rename(path + "-wal", aside + "-wal", ignored);
   std::filesystem::remove(path + "-shm", ignored);

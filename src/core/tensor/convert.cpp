@@ -13,7 +13,7 @@ namespace tideline {
 namespace {
 
 Error refused(const TensorSpec& spec, DType to, std::string_view why) {
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[tensor] {} cannot become {}: {}", describe(spec), to_string(to), why)};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("{} cannot become {}: {}", describe(spec), to_string(to), why)};
 }
 
 // Calls `use` with a value of the C++ type of `dtype`; false for types that are no whole numbers.

@@ -39,7 +39,7 @@ constexpr std::array<NumpyType, 14> kNumpyTypes{{{"<f4", DType::kFloat32},
                                                  {"<c8", DType::kComplex64},
                                                  {"<c16", DType::kComplex128}}};
 
-Error corrupt(std::string_view reason) { return Error{ErrorCode::kCorrupt, fmt::format("[npy] damaged file: {}", reason)}; }
+Error corrupt(std::string_view reason) { return Error{ErrorCode::kCorrupt, fmt::format("damaged file: {}", reason)}; }
 
 // The header is a Python dictionary of three known keys: text, truth values and a tuple of whole numbers are all there is in it.
 class HeaderReader {
@@ -116,7 +116,7 @@ Result<Header> parse_header(std::string_view text) {
     bool is_read = false;
     if (*key == "descr" && !header.descr) {
       header.descr = reader.quoted();
-      if (!header.descr) return Error{ErrorCode::kUnsupported, "[npy] records are not supported; save one plain array"};
+      if (!header.descr) return Error{ErrorCode::kUnsupported, "records are not supported; save one plain array"};
       is_read = true;
     } else if (*key == "fortran_order" && !header.fortran_order) {
       header.fortran_order = reader.truth();
@@ -151,7 +151,7 @@ Result<Elements> elements_of(std::string_view descr) {
     if (type.descr[0] == '|' && descr.size() == 3 && descr.substr(1) == type.descr.substr(1)) return Elements{type.dtype, false};
   }
   return Error{ErrorCode::kUnsupported,
-               fmt::format("[npy] elements of type '{}' are not supported; save numbers, booleans or text: "
+               fmt::format("elements of type '{}' are not supported; save numbers, booleans or text: "
                            "numpy.save(FILE, x.astype('float32')), or x.astype(str)",
                            printable(descr))};
 }
@@ -208,7 +208,7 @@ Result<std::optional<NpyStart>> parse_start(std::string_view bytes) {
   const auto byte = [&](std::size_t i) { return static_cast<std::size_t>(static_cast<unsigned char>(bytes[i])); };
   const std::size_t version = byte(6);
   if (version < 1 || version > 3)
-    return Error{ErrorCode::kUnsupported, fmt::format("[npy] version {} of the format is not supported (1 to 3 are)", version)};
+    return Error{ErrorCode::kUnsupported, fmt::format("version {} of the format is not supported (1 to 3 are)", version)};
   std::size_t start = 10;
   std::size_t header_bytes = byte(8) | byte(9) << 8;
   if (version >= 2) {
@@ -296,11 +296,11 @@ Result<std::string> write_npy(const TensorView& tensor) {
   for (const NumpyType& type : kNumpyTypes)
     if (type.dtype == tensor.spec->dtype) descr = type.descr;
   if (descr.empty())
-    return Error{ErrorCode::kUnsupported, fmt::format("[npy] NumPy has no elements of type {}", to_string(tensor.spec->dtype))};
+    return Error{ErrorCode::kUnsupported, fmt::format("NumPy has no elements of type {}", to_string(tensor.spec->dtype))};
   TIDELINE_TRY(const Bytes expected, byte_size(tensor.spec->dtype, tensor.spec->shape));
   if (expected != tensor.bytes.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[npy] {} needs {} bytes, got {}", describe(*tensor.spec), expected, tensor.bytes.size())};
+                 fmt::format("{} needs {} bytes, got {}", describe(*tensor.spec), expected, tensor.bytes.size())};
   return npy_file(descr, tensor.spec->shape, tensor.bytes);
 }
 

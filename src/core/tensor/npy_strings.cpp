@@ -50,7 +50,7 @@ Result<Buffer> strings_from_npy(std::span<const std::byte> padded, const NpyText
       char32_t code = 0;
       std::memcpy(&code, padded.data() + i * sizeof code, sizeof code);
       if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
-        return Error{ErrorCode::kCorrupt, "[npy] damaged file: its text has a number that is no Unicode character"};
+        return Error{ErrorCode::kCorrupt, "damaged file: its text has a number that is no Unicode character"};
       append_utf8(element, code);
     }
     element.erase(element.find_last_not_of('\0') + 1);
@@ -65,7 +65,7 @@ Result<NpyStrings> strings_to_npy(const TensorView& tensor) {
   NpyText type{.unit_bytes = is_unicode ? sizeof(char32_t) : 1, .units = 1};
   for (const std::string_view text : strings) type.units = std::max(type.units, is_unicode ? character_count(text) : text.size());
   if (strings.size() * type.width() > kStringTensorBytesMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[npy] {} is larger than {} when all strings are padded to the longest",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} is larger than {} when all strings are padded to the longest",
                                                           describe(*tensor.spec), format_bytes(kStringTensorBytesMax))};
   NpyStrings made{.descr = fmt::format("{}{}", is_unicode ? "<U" : "|S", type.units), .data = {}};
   for (const std::string_view text : strings) {

@@ -11,7 +11,7 @@ namespace tideline {
 namespace {
 
 Error bad_data(const TensorSpec& spec, std::string_view why) {
-  return {ErrorCode::kInvalidArgument, fmt::format("[tensor] {} {}", describe(spec), why)};
+  return {ErrorCode::kInvalidArgument, fmt::format("{} {}", describe(spec), why)};
 }
 
 template <typename Use>
@@ -36,7 +36,7 @@ Result<std::size_t> string_count(std::span<const std::int64_t> shape) {
   TIDELINE_TRY(const Bytes count, byte_size(DType::kUint8, shape));
   if (count > kStringElementsMax)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[tensor] a tensor has {} strings, above the limit of {}", count, kStringElementsMax)};
+                 fmt::format("a tensor has {} strings, above the limit of {}", count, kStringElementsMax)};
   return static_cast<std::size_t>(count);
 }
 
@@ -61,7 +61,7 @@ Result<std::vector<std::string_view>> strings_of(const TensorView& tensor) {
 
 Status append_string(std::string& data, std::string_view element) {
   if (data.size() + kStringLengthBytes + element.size() > kStringTensorBytesMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[tensor] the strings of a tensor are larger than the limit of {}",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the strings of a tensor are larger than the limit of {}",
                                                           format_bytes(kStringTensorBytesMax))};
   const auto length = static_cast<std::uint32_t>(element.size());
   data.append(reinterpret_cast<const char*>(&length), sizeof length).append(element);

@@ -61,24 +61,24 @@ std::string describe(const TensorSpec& spec) {
 Result<Bytes> byte_size(DType dtype, std::span<const std::int64_t> shape) {
   const std::size_t element = element_bytes(dtype);
   if (element == 0)
-    return Error{ErrorCode::kUnsupported, fmt::format("[tensor] elements of type {} have no fixed size", to_string(dtype))};
+    return Error{ErrorCode::kUnsupported, fmt::format("elements of type {} have no fixed size", to_string(dtype))};
   if (shape.size() > limits::kTensorRankMax)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[tensor] a tensor has {} dimensions, above the limit of {}", shape.size(), limits::kTensorRankMax)};
+                 fmt::format("a tensor has {} dimensions, above the limit of {}", shape.size(), limits::kTensorRankMax)};
   if (!has_rank(shape))
-    return Error{ErrorCode::kInvalidArgument, "[tensor] the number of dimensions is unknown, so the size is too"};
+    return Error{ErrorCode::kInvalidArgument, "the number of dimensions is unknown, so the size is too"};
   // A zero anywhere makes the tensor empty, however large the others are; they are still checked for sense.
   bool empty = false;
   for (const std::int64_t dim : shape) {
-    if (dim == kUnknownDim) return Error{ErrorCode::kInvalidArgument, "[tensor] a dimension is unknown, so the size is too"};
-    if (dim < 0) return Error{ErrorCode::kInvalidArgument, fmt::format("[tensor] dimension {} is negative", dim)};
+    if (dim == kUnknownDim) return Error{ErrorCode::kInvalidArgument, "a dimension is unknown, so the size is too"};
+    if (dim < 0) return Error{ErrorCode::kInvalidArgument, fmt::format("dimension {} is negative", dim)};
     empty = empty || dim == 0;
   }
   Bytes bytes = empty ? 0 : element;
   for (const std::int64_t dim : shape) {
     if (__builtin_mul_overflow(bytes, static_cast<Bytes>(dim), &bytes) || bytes > limits::kTensorBytesMax)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[tensor] {} is larger than the limit of {}", describe({"", dtype, {shape.begin(), shape.end()}}),
+                   fmt::format("{} is larger than the limit of {}", describe({"", dtype, {shape.begin(), shape.end()}}),
                                format_bytes(limits::kTensorBytesMax))};
   }
   return bytes;

@@ -74,7 +74,7 @@ Result<std::vector<Tensor>> run_once(Engine& engine, const Model& model, const s
     const auto is_it = [&](const Tensor& value) { return value.spec.name == spec.name; };
     const std::vector<Tensor>& from = std::ranges::any_of(given, is_it) ? given : made_up;
     const auto value = std::ranges::find_if(from, is_it);
-    if (value == from.end()) return Error{ErrorCode::kInternal, "[reading] an input has no value"};
+    if (value == from.end()) return Error{ErrorCode::kInternal, "an input has no value"};
     inputs.push_back(view(*value));
   }
   std::vector<RunOutput> outputs(session->outputs().size());

@@ -17,7 +17,7 @@ constexpr Bytes kBatchedPackageBytesMax = 4 << 20;
 constexpr Bytes kBatchedWindowValuesMax = 2048;
 constexpr std::size_t kTrialRows = 3;
 
-Error uneven_rows() { return {ErrorCode::kInvalidArgument, "[batch] a tensor does not have one row for each window"}; }
+Error uneven_rows() { return {ErrorCode::kInvalidArgument, "a tensor does not have one row for each window"}; }
 
 Tensor tensor_of(const RunOutput& output) { return {output.spec, Buffer::copy_of(output.bytes)}; }
 

@@ -78,7 +78,7 @@ class NodeOrder {
           continue;
         }
         const int source = sources_[node][next++];
-        if (states[source] == State::kOpen) return Error{ErrorCode::kInternal, "[compress] the edited graph has a cycle"};
+        if (states[source] == State::kOpen) return Error{ErrorCode::kInternal, "the edited graph has a cycle"};
         if (states[source] == State::kDone) continue;
         states[source] = State::kOpen;
         path.emplace_back(source, 0);
@@ -104,7 +104,7 @@ Result<onnx::ModelProto> parse_onnx(std::string_view bytes) {
   onnx::ModelProto model;
   if (bytes.size() > static_cast<std::size_t>(std::numeric_limits<int>::max()) ||
       !model.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
-    return Error{ErrorCode::kCorrupt, "[compress] the bytes are not an ONNX model"};
+    return Error{ErrorCode::kCorrupt, "the bytes are not an ONNX model"};
   return model;
 }
 
@@ -192,7 +192,7 @@ Result<std::string> finish(onnx::ModelProto& model) {
   // The edit may have quantised the model.
   lower_newest_opset(model);
   if (model.ByteSizeLong() > static_cast<std::size_t>(std::numeric_limits<int>::max()))
-    return Error{ErrorCode::kUnsupported, "[compress] the model is larger than 2 GB, the limit of one ONNX file"};
+    return Error{ErrorCode::kUnsupported, "the model is larger than 2 GB, the limit of one ONNX file"};
   return model.SerializeAsString();
 }
 

@@ -23,7 +23,7 @@ Result<std::vector<Tensor>> Observer::run(const Sample& sample, const Control& c
   for (const TensorSpec& spec : session_->inputs()) {
     const auto found = std::ranges::find(sample.inputs, spec.name, [](const Tensor& tensor) { return tensor.spec.name; });
     if (found == sample.inputs.end())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[compress] a sample has no value for the input '{}'", spec.name)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("a sample has no value for the input '{}'", spec.name)};
     inputs.push_back(view(*found));
   }
   std::vector<RunOutput> outputs(session_->outputs().size());

@@ -59,7 +59,7 @@ class OpsetRaiser {
  private:
   Error no_equivalent(const onnx::NodeProto& node, std::string_view what) const {
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[compress] the {} node '{}' of opset {} {}, which has no equivalent in opset {}; export the model "
+                 fmt::format("the {} node '{}' of opset {} {}, which has no equivalent in opset {}; export the model "
                              "with opset {} or later",
                              node.op_type(), printable(node.name()), from_, what, kRaisedOpset, kRaisedOpset)};
   }
@@ -186,7 +186,7 @@ Status raise_opset(onnx::ModelProto& model, const Graph& measured) {
   if (from >= kRaisedOpset) return {};
   if (from < kOldestOpset || !model.functions().empty())
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[compress] the model has opset {}{} and cannot be converted; export it with opset {} or later",
+                 fmt::format("the model has opset {}{} and cannot be converted; export it with opset {} or later",
                              from, from < kOldestOpset ? "" : " with local functions", kRaisedOpset)};
   TIDELINE_CHECK_OK(OpsetRaiser(model, measured).raise(*model.mutable_graph()));
   for (onnx::OperatorSetIdProto& set : *model.mutable_opset_import())

@@ -138,7 +138,7 @@ Status ElasticSession::run(std::span<const TensorView> inputs, std::span<RunOutp
 }
 
 Result<std::vector<KernelTime>> ElasticSession::kernel_times() {
-  return Error{ErrorCode::kInvalidArgument, "[engine] the session was loaded without kernel_profile"};
+  return Error{ErrorCode::kInvalidArgument, "the session was loaded without kernel_profile"};
 }
 
 // A third of the limit stays free, so that a copy seldom has to go again.

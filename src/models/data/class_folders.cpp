@@ -41,7 +41,7 @@ bool is_number(std::string_view name) {
 
 Result<ClassFolders> list_class_folders(const std::string& folder) {
   auto entries = list_user_folder(folder, {.depth = kClassDepthMax, .entries_max = 2 * limits::kTrainPicturesMax});
-  if (!entries) return with_context(std::move(entries).error(), "[data]");
+  if (!entries) return std::move(entries).error();
   ClassFolders found;
   std::vector<std::string> files;
   for (UserEntry& entry : *entries) {
@@ -83,7 +83,7 @@ Result<std::vector<std::string>> class_names(const std::string& where) {
   std::vector<std::string> names;
   if (!where.starts_with(kPictures)) return names;
   auto entries = list_user_folder(where.substr(kPictures.size()), {.depth = 1, .entries_max = limits::kTrainPicturesMax});
-  if (!entries) return with_context(std::move(entries).error(), "[data]");
+  if (!entries) return std::move(entries).error();
   for (UserEntry& entry : *entries)
     if (entry.is_folder) names.push_back(std::move(entry.name));
   return names;

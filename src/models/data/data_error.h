@@ -8,6 +8,6 @@
 
 namespace tideline::train {
 
-inline Error data_error(std::string message) { return Error{ErrorCode::kInvalidArgument, "[data] " + std::move(message)}; }
+inline Error data_error(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 }  // namespace tideline::train

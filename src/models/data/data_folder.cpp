@@ -17,7 +17,7 @@ namespace {
 namespace fs = std::filesystem;
 
 Error leads_out(const std::string& what) {
-  return {ErrorCode::kInvalidArgument, fmt::format("[data] '{}' is outside this worker's data folder", printable(what))};
+  return {ErrorCode::kInvalidArgument, fmt::format("'{}' is outside this worker's data folder", printable(what))};
 }
 
 bool is_within(const fs::path& folder, const fs::path& file) {
@@ -48,7 +48,7 @@ Result<std::string> data_inside(const std::string& folder, const std::string& wo
   std::error_code status;
   const fs::path root = fs::canonical(folder, status);
   if (status)
-    return Error{ErrorCode::kNotFound, fmt::format("[data] the data folder '{}': {}", printable(folder), status.message())};
+    return Error{ErrorCode::kNotFound, fmt::format("the data folder '{}': {}", printable(folder), status.message())};
   const std::size_t colon = word.find(':');
   const std::string kind = word.substr(0, colon == std::string::npos ? 0 : colon + 1);
   const fs::path name(word.substr(kind.size()));

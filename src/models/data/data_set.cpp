@@ -52,7 +52,7 @@ Result<Tensor> read_idx(const std::string& prefix, IdxPart part) {
       return first_column(*tensor);
     return tensor;
   }
-  return Error{ErrorCode::kNotFound, fmt::format("[data] there is neither '{}' nor '{}', nor another spelling such as '{}'",
+  return Error{ErrorCode::kNotFound, fmt::format("there is neither '{}' nor '{}', nor another spelling such as '{}'",
                                                  printable(paths[0]), printable(paths[1]), printable(paths[2]))};
 }
 

@@ -25,7 +25,7 @@ Result<Loss> distillation_loss(const TensorView& logits, std::span<const std::in
   const std::size_t numbers = logits.bytes.size() / sizeof(float);
   if (lesson.probabilities.size() != numbers)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] the teacher has {} outputs and the student {}: both must have the same classes",
+                 fmt::format("the teacher has {} outputs and the student {}: both must have the same classes",
                              lesson.probabilities.size(), numbers)};
   const std::size_t classes = numbers / labels.size();
   const double rows = static_cast<double>(labels.size()), T = lesson.temperature;

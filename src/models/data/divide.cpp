@@ -108,7 +108,7 @@ std::vector<Rows> shards(const std::vector<Rows>& classes, const DivideOptions& 
 }  // namespace
 
 Result<std::vector<std::vector<std::uint32_t>>> divide(std::span<const std::int32_t> labels, const DivideOptions& options) {
-  const auto refuse = [](std::string message) { return Error{ErrorCode::kInvalidArgument, "[data] " + std::move(message)}; };
+  const auto refuse = [](std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; };
   if (options.workers < 1 || options.workers > labels.size())
     return refuse(fmt::format("{} samples cannot be divided among {} workers", labels.size(), options.workers));
   if (!(options.shared >= 0 && options.shared < 1)) return refuse("the shared part must be at least 0 and below 1");

@@ -12,7 +12,7 @@
 namespace tideline::train {
 namespace {
 
-Error idx_corrupt(std::string_view what) { return Error{ErrorCode::kCorrupt, fmt::format("[data] not an IDX file: {}", what)}; }
+Error idx_corrupt(std::string_view what) { return Error{ErrorCode::kCorrupt, fmt::format("not an IDX file: {}", what)}; }
 
 constexpr std::string_view kGzipStart("\x1f\x8b", 2);
 
@@ -81,7 +81,7 @@ Result<Tensor> parse_idx(std::string_view bytes) {
   constexpr std::byte kUnsignedBytes{8}, kIntegers{12};
   if (head[2] != kUnsignedBytes && head[2] != kIntegers)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[data] an IDX file of element type {}; unsigned bytes (8) and 32-bit integers (12) are read",
+                 fmt::format("an IDX file of element type {}; unsigned bytes (8) and 32-bit integers (12) are read",
                              static_cast<int>(head[2]))};
   const auto rank = static_cast<std::size_t>(head[3]);
   if (rank < 1 || rank > limits::kTensorRankMax) return idx_corrupt(fmt::format("it declares {} dimensions", rank));

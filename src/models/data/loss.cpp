@@ -19,7 +19,7 @@ Result<Loss> cross_entropy(const TensorView& logits, std::span<const std::int32_
                        std::count_if(spec.shape.begin() + 1, spec.shape.end(), is_long) <= 1;
   if (!is_rows)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] cross-entropy takes float32[{}, classes] for {} labels, not {}: the model must end in one "
+                 fmt::format("cross-entropy takes float32[{}, classes] for {} labels, not {}: the model must end in one "
                              "row of classes for each sample",
                              labels.size(), labels.size(), describe(spec))};
   const auto* z = reinterpret_cast<const float*>(logits.bytes.data());
@@ -29,7 +29,7 @@ Result<Loss> cross_entropy(const TensorView& logits, std::span<const std::int32_
   for (std::size_t row = 0; row < labels.size(); ++row, z += classes, gradient += classes) {
     const auto label = static_cast<std::size_t>(labels[row]);
     if (labels[row] < 0 || label >= classes)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[train] label {} is not one of the model's {} classes (0 to {})",
+      return Error{ErrorCode::kInvalidArgument, fmt::format("label {} is not one of the model's {} classes (0 to {})",
                                                             labels[row], classes, classes - 1)};
     const auto* const largest = std::max_element(z, z + classes);
     if (static_cast<std::size_t>(largest - z) == label) ++loss.correct;
@@ -50,7 +50,7 @@ Result<Loss> joint_cross_entropy(const TensorView& scores, std::span<const std::
   const std::size_t classes = columns / weights.size();
   if (classes == 0 || classes * weights.size() != columns)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] the model and its exits have {} classes together; each of the {} "
+                 fmt::format("the model and its exits have {} classes together; each of the {} "
                              "must have as many as the others",
                              columns, weights.size())};
   const auto* const from = reinterpret_cast<const float*>(scores.bytes.data());
@@ -77,7 +77,7 @@ Result<Loss> regression_loss(LossKind kind, const TensorView& outputs, std::span
   if (spec.dtype != DType::kFloat32 || spec.shape.empty() || static_cast<std::size_t>(spec.shape[0]) != rows ||
       outputs.bytes.size() != targets.size_bytes())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] each sample has {} target values, but the model returns {} for a batch of {}",
+                 fmt::format("each sample has {} target values, but the model returns {} for a batch of {}",
                              targets.size() / rows, describe(spec), rows)};
   Buffer numbers(outputs.bytes.size());
   Loss loss{.gradient = {.spec = spec, .data = std::move(numbers)}};

@@ -12,7 +12,7 @@ std::string pack_files(const ModelFiles& files) {
 }
 
 Result<ModelFiles> unpack_files(const std::string& packed) {
-  const Error wrong{ErrorCode::kCorrupt, "[train] the received data is not a model with its teacher"};
+  const Error wrong{ErrorCode::kCorrupt, "the received data is not a model with its teacher"};
   if (packed.size() < sizeof(std::uint64_t)) return wrong;
   std::uint64_t length = 0;
   for (std::size_t i = 0; i < sizeof length; ++i)

@@ -108,7 +108,7 @@ class WindowWalk {
   Result<std::vector<std::string>> list(const std::string& top) {
     constexpr std::array<std::string_view, 4> kEndings{".csv", ".tsv", ".jsonl", ".ndjson"};
     auto entries = list_user_folder(top, {.depth = kClassDepthMax, .entries_max = kRecordingsMax});
-    if (!entries) return with_context(std::move(entries).error(), "[data]");
+    if (!entries) return std::move(entries).error();
     std::vector<std::string> names;
     for (UserEntry& entry : *entries) {
       if (entry.is_folder) continue;
@@ -333,7 +333,7 @@ Result<SignalSection> fit_recorded(SignalSection section, const std::vector<std:
   model_input.dtype = DType::kFloat32;
   if (model_input.name.empty()) model_input.name = section.tensor.empty() ? "input" : section.tensor;
   auto fitted = fit_signal(std::move(section), model_input);
-  if (!fitted) return with_context(std::move(fitted).error(), "[data] windows of " + quoted_names(fields));
+  if (!fitted) return with_context(std::move(fitted).error(), "windows of " + quoted_names(fields));
   if (fitted->shape.size() < 2 || fitted->shape.front() != 1)
     return data_error(fmt::format("the model's input is {}; its first dimension must be the batch", describe(model_input)));
   return fitted;

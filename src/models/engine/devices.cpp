@@ -101,7 +101,7 @@ Result<std::unique_ptr<Engine>> make_engine(const EngineOptions& options, std::s
   TIDELINE_TRY(const Device parsed, parse_device(device.empty() ? "cpu" : device));
   auto engine = start_device(options, parsed);
   if (engine || parsed.kind == Device::Kind::kCpu) return engine;
-  return with_context(engine.error(), fmt::format("[engine] cannot use device {}", to_string(parsed)));
+  return with_context(engine.error(), fmt::format("cannot use device {}", to_string(parsed)));
 }
 
 std::vector<DeviceReport> list_devices() {

@@ -98,7 +98,7 @@ class Session {
   virtual bool has_input_steps() const { return false; }
   // Those steps alone, for RunOptions::preprocessed. REQUIRES: has_input_steps().
   virtual Result<Tensor> run_input_steps(std::span<const TensorView> /*inputs*/, const RunOptions& /*options*/) const {
-    return Error{ErrorCode::kInternal, "[engine] the session has no input steps"};
+    return Error{ErrorCode::kInternal, "the session has no input steps"};
   }
   // Kernel times since load, in the order of execution, without the first run (it warms up); ends profiling.
   // kInvalidArgument without kernel_profile, or when called twice.

@@ -24,25 +24,25 @@ bool fits_declared(const TensorSpec& declared, const TensorSpec& given) {
 
 Status check_engine_options(const EngineOptions& options) {
   if (options.threads < 1 || options.threads > limits::kEngineThreadsMax) {
-    return Error{ErrorCode::kInvalidArgument, "[engine] threads must be 1 to " + std::to_string(limits::kEngineThreadsMax) +
+    return Error{ErrorCode::kInvalidArgument, "threads must be 1 to " + std::to_string(limits::kEngineThreadsMax) +
                                                   ", not " + std::to_string(options.threads)};
   }
   if (options.concurrent_runs < 1 || options.concurrent_runs > limits::kEngineThreadsMax / options.threads) {
     return Error{ErrorCode::kInvalidArgument,
-                 "[engine] workers times threads must be 1 to " + std::to_string(limits::kEngineThreadsMax)};
+                 "workers times threads must be 1 to " + std::to_string(limits::kEngineThreadsMax)};
   }
   return {};
 }
 
 Error stopped_error(Watchdog::Reason reason, std::string_view doing) {
   if (reason == Watchdog::Reason::kMemory)
-    return Error{ErrorCode::kOverloaded, "[engine] " + std::string(doing) + " the model needs more memory than is available",
+    return Error{ErrorCode::kOverloaded, std::string(doing) + " the model needs more memory than is available",
                  ErrorReason::kMemoryLimit};
   if (reason == Watchdog::Reason::kCancelled) {
-    return Error{ErrorCode::kCancelled, "[engine] " + std::string(doing) + " the model was cancelled"};
+    return Error{ErrorCode::kCancelled, std::string(doing) + " the model was cancelled"};
   }
   return Error{ErrorCode::kDeadlineExceeded,
-               "[engine] " + std::string(doing) + " the model took longer than its deadline allows"};
+               std::string(doing) + " the model took longer than its deadline allows"};
 }
 
 Status check_not_stopped(const std::optional<SteadyTime>& deadline, const CancelToken* cancel, std::string_view doing) {
@@ -54,7 +54,7 @@ Status check_not_stopped(const std::optional<SteadyTime>& deadline, const Cancel
 Status check_run_inputs(const Session& session, std::span<const TensorView> inputs, std::span<const RunOutput> outputs) {
   const std::vector<TensorSpec>& declared = session.inputs();
   if (inputs.size() != declared.size() || outputs.size() != session.outputs().size()) {
-    return Error{ErrorCode::kInvalidArgument, "[engine] the model has " + std::to_string(declared.size()) + " inputs and " +
+    return Error{ErrorCode::kInvalidArgument, "the model has " + std::to_string(declared.size()) + " inputs and " +
                                                   std::to_string(session.outputs().size()) + " outputs, given are " +
                                                   std::to_string(inputs.size()) + " and " + std::to_string(outputs.size())};
   }
@@ -64,7 +64,7 @@ Status check_run_inputs(const Session& session, std::span<const TensorView> inpu
 
 Status check_run_input(const TensorSpec& declared, const TensorView& input) {
   if (input.spec == nullptr || !fits_declared(declared, *input.spec))
-    return Error{ErrorCode::kInvalidArgument, "[engine] input " + printable(declared.name) + " must be " + describe(declared) +
+    return Error{ErrorCode::kInvalidArgument, "input " + printable(declared.name) + " must be " + describe(declared) +
                                                   ", not " +
                                                   (input.spec == nullptr ? std::string("missing") : describe(*input.spec))};
   if (Status data = check_tensor_data(input); !data)

@@ -12,7 +12,7 @@ namespace {
 
 Result<std::unique_ptr<Session>> load_from_memory(Engine& engine, const ByteSource& source, const SessionOptions& options) {
   if (source.size() > limits::kModelFileBytesMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("[engine] the segment has {}, but OpenVINO, binary layers and lookup "
+    return Error{ErrorCode::kUnsupported, fmt::format("the segment has {}, but OpenVINO, binary layers and lookup "
                                                       "layers are limited to 2 GB: place fewer blocks here",
                                                       format_bytes(source.size()))};
   // The bytes, their parsed form and the engine's tensors.

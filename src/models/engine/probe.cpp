@@ -120,7 +120,7 @@ Result<std::vector<Model::KnownShape>> find_shapes(Engine& engine, const Model& 
     const std::string& name = graph.tensor(id).spec.name;
     const auto found = std::ranges::find_if(inputs, [&](const Tensor& input) { return input.spec.name == name; });
     if (found == inputs.end())
-      return Error{ErrorCode::kInvalidArgument, "[engine] no value given for the model's input " + printable(name)};
+      return Error{ErrorCode::kInvalidArgument, "no value given for the model's input " + printable(name)};
     views.push_back(view(*found));
     TIDELINE_CHECK_OK(check_run_input(run.declared[index(id)], views.back()));
     add(found->spec);
@@ -184,7 +184,7 @@ Status check_input_types(const Model& model) {
     const TensorSpec& spec = model.graph().tensor(id).spec;
     if (is_tensor_type(spec.dtype)) continue;
     return Error{ErrorCode::kUnsupported,
-                 "[engine] the model's input '" + printable(spec.name) +
+                 "the model's input '" + printable(spec.name) +
                      "' is a sequence, a map, an optional value or a tensor of an unsupported type; only numeric, boolean and "
                      "string tensors can be given"};
   }
@@ -207,7 +207,7 @@ Result<std::vector<Tensor>> seeded_inputs(const Model& model, std::uint64_t seed
   }
   if (!unknown.empty()) {
     return Error{ErrorCode::kInvalidArgument,
-                 "[engine] the size of these inputs is not in the model: " + unknown + "; give them, for example with" + options};
+                 "the size of these inputs is not in the model: " + unknown + "; give them, for example with" + options};
   }
   for (const TensorId id : model.graph().inputs) {
     Tensor tensor;
@@ -223,7 +223,7 @@ Result<std::vector<Tensor>> seeded_inputs(const Model& model, std::uint64_t seed
     }
     TIDELINE_TRY(const Bytes bytes, byte_size(tensor.spec.dtype, tensor.spec.shape));
     if (bytes > memory_share_bytes()) {
-      return Error{ErrorCode::kOverloaded, "[engine] input " + describe(tensor.spec) + " is over " +
+      return Error{ErrorCode::kOverloaded, "input " + describe(tensor.spec) + " is over " +
                                                format_bytes(memory_share_bytes()) +
                                                ", three quarters of this host's memory; give a smaller --shape"};
     }

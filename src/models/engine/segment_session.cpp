@@ -34,13 +34,13 @@ class SegmentSession final : public Session {
     try {
       return run_all(inputs, outputs, options);
     } catch (const std::bad_alloc&) {
-      return Error{ErrorCode::kOverloaded, "[engine] out of memory while running the segment"};
+      return Error{ErrorCode::kOverloaded, "out of memory while running the segment"};
     }
   }
 
   Status run_all(std::span<const TensorView> inputs, std::span<RunOutput> outputs, const RunOptions& options) {
     if (inputs.size() != inputs_.size() || outputs.size() != outputs_.size()) {
-      return Error{ErrorCode::kInvalidArgument, "[engine] the segment has " + std::to_string(inputs_.size()) + " inputs and " +
+      return Error{ErrorCode::kInvalidArgument, "the segment has " + std::to_string(inputs_.size()) + " inputs and " +
                                                     std::to_string(outputs_.size()) + " outputs"};
     }
     Tensor made;
@@ -60,7 +60,7 @@ class SegmentSession final : public Session {
     try {
       return run_steps(inputs[step_input_], options);
     } catch (const std::bad_alloc&) {
-      return Error{ErrorCode::kOverloaded, "[engine] out of memory while running the input steps"};
+      return Error{ErrorCode::kOverloaded, "out of memory while running the input steps"};
     }
   }
 
@@ -79,7 +79,7 @@ class SegmentSession final : public Session {
   }
 
   Result<std::vector<KernelTime>> kernel_times() override {
-    if (graph_ == nullptr) return Error{ErrorCode::kInvalidArgument, "[engine] a segment of steps has no kernels"};
+    if (graph_ == nullptr) return Error{ErrorCode::kInvalidArgument, "a segment of steps has no kernels"};
     return graph_->kernel_times();
   }
 
@@ -131,7 +131,7 @@ class SegmentSession final : public Session {
   }
 
  private:
-  static Error mismatch(const std::string& what) { return Error{ErrorCode::kCorrupt, "[engine] the segment " + what}; }
+  static Error mismatch(const std::string& what) { return Error{ErrorCode::kCorrupt, "the segment " + what}; }
 
   // What the first output step reads is made by the graph, or passes it by.
   struct StepSource {
@@ -182,17 +182,17 @@ class SegmentSession final : public Session {
       for (const Tensor& tensor : current) read.push_back(view(tensor));
     }
     for (const std::size_t position : bypassing_) current.push_back({made[position].spec, Buffer::copy_of(made[position].bytes)});
-    if (current.size() != outputs.size()) return Error{ErrorCode::kInternal, "[engine] the output steps made other tensors"};
+    if (current.size() != outputs.size()) return Error{ErrorCode::kInternal, "the output steps made other tensors"};
     for (std::size_t i = 0; i < outputs.size(); ++i) TIDELINE_CHECK_OK(give(std::move(current[i]), i, outputs[i]));
     return {};
   }
 
   static Status check_time(const RunOptions& options, const char* which) {
     if (options.cancel != nullptr && options.cancel->cancelled())
-      return Error{ErrorCode::kCancelled, "[engine] running the " + std::string(which) + " steps was cancelled"};
+      return Error{ErrorCode::kCancelled, "running the " + std::string(which) + " steps was cancelled"};
     if (options.deadline && *options.deadline <= std::chrono::steady_clock::now())
       return Error{ErrorCode::kDeadlineExceeded,
-                   "[engine] running the " + std::string(which) + " steps took longer than the deadline allows"};
+                   "running the " + std::string(which) + " steps took longer than the deadline allows"};
     return {};
   }
 

@@ -21,7 +21,7 @@ namespace {
 
 constexpr std::size_t kOpenBatch = 64;
 
-Error evaluate_error(std::string message) { return Error{ErrorCode::kInvalidArgument, "[evaluate] " + std::move(message)}; }
+Error evaluate_error(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 // The model with its scores as its only output.
 struct ScoringModel {
@@ -46,7 +46,7 @@ Result<onnx::ModelProto> with_outputs(const Model& model, std::span<const std::s
   TIDELINE_TRY(const std::string bytes, model.onnx_bytes());
   onnx::ModelProto proto;
   if (!proto.ParseFromString(bytes))
-    return Error{ErrorCode::kInternal, "[evaluate] the checked form of the model does not parse"};
+    return Error{ErrorCode::kInternal, "the checked form of the model does not parse"};
   proto.mutable_graph()->clear_output();
   std::unordered_set<std::string> needed(outputs.begin(), outputs.end());
   for (const std::string& output : outputs) proto.mutable_graph()->add_output()->set_name(output);

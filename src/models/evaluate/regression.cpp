@@ -10,7 +10,7 @@
 namespace tideline::train {
 namespace {
 
-Error regression_error(const std::string& message) { return Error{ErrorCode::kInvalidArgument, "[evaluate] " + message}; }
+Error regression_error(const std::string& message) { return Error{ErrorCode::kInvalidArgument, message}; }
 
 Status check_predictions(const Predictions& predicted, std::size_t samples, std::size_t width, std::string_view what) {
   if (predicted.values.size() != samples * width)

@@ -27,14 +27,14 @@ PixelOrder pixel_order(ChannelOrder channels) {
 
 Error unexpected(InputStep step, std::string_view expected, const TensorSpec& found) {
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[input] the step '{}' expects {}, found {}", to_string(step), expected, describe(found))};
+               fmt::format("the step '{}' expects {}, found {}", to_string(step), expected, describe(found))};
 }
 
 Status check_bytes(InputStep step, const TensorView& in) {
   TIDELINE_TRY(const Bytes bytes, byte_size(in.spec->dtype, in.spec->shape));
   if (bytes != in.bytes.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[input] the step '{}' got {} bytes for {}", to_string(step), in.bytes.size(), describe(*in.spec))};
+                 fmt::format("the step '{}' got {} bytes for {}", to_string(step), in.bytes.size(), describe(*in.spec))};
   return {};
 }
 
@@ -80,7 +80,7 @@ Result<Tensor> decode(const InputSection& section, const TensorView& in) {
                            (section.encoding == ImageEncoding::kJpeg) == (format == ImageFormat::kJpeg);
   if (!is_accepted)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[input] the model's input section expects {}, the file is {}; set 'encoding: image' to take both",
+                 fmt::format("the model's input section expects {}, the file is {}; set 'encoding: image' to take both",
                              to_string(section.encoding == ImageEncoding::kJpeg ? ImageFormat::kJpeg : ImageFormat::kPng),
                              to_string(format))};
   int orientation = 1;
@@ -232,7 +232,7 @@ class BatchStep {
     }
     if (pixels > limits::kImagePixelsMax)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[input] the images of a batch have {} pixels together, above the limit of {}", pixels,
+                   fmt::format("the images of a batch have {} pixels together, above the limit of {}", pixels,
                                limits::kImagePixelsMax)};
     std::vector<Tensor> decoded;
     std::vector<PackedPicture> packed;
@@ -327,7 +327,7 @@ Result<Tensor> run_input_step(InputStep step, const InputSection& section, const
     }
     default: break;
   }
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[input] there is no input step {}", static_cast<int>(step))};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("there is no input step {}", static_cast<int>(step))};
 }
 
 }  // namespace tideline

@@ -53,11 +53,11 @@ Status settle_characters(const Model& model, const Chain& chain, std::vector<std
   if (characters.empty())
     return Error{
         ErrorCode::kInvalidArgument,
-        "[output] the model lists no characters for the step 'ctc': give a file with one character per line as `labels`"};
+        "the model lists no characters for the step 'ctc': give a file with one character per line as `labels`"};
   const std::int64_t classes = chain.cuts[chain.block_count() - 1].tensors[0].shape.back();
   if (classes > 0 && static_cast<std::size_t>(classes) <= characters.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[output] there are {} characters, and the model knows {}: it is the list of another network",
+                 fmt::format("there are {} characters, and the model knows {}: it is the list of another network",
                              characters.size(), classes - 1)};
   return {};
 }

@@ -9,7 +9,7 @@ namespace tideline {
 Result<std::unique_ptr<Session>> load_here(const LoadedModel& loaded, std::uint32_t first_block, std::uint32_t last_block) {
   TIDELINE_TRY(const StreamedSegment segment, stream_segment(loaded.model, loaded.chain, first_block, last_block));
   if (segment.inputs.size() != loaded.chain.cuts[first_block].tensors.size())
-    return Error{ErrorCode::kUnsupported, "[tiles] the model has an input that its first blocks do not read"};
+    return Error{ErrorCode::kUnsupported, "the model has an input that its first blocks do not read"};
   return load_streamed(*loaded.engine, segment.bytes, {});
 }
 

@@ -20,7 +20,7 @@ class PiecewiseSession final : public Session {
   const std::vector<TensorSpec>& inputs() const override { return chain_.cuts[chain_.input_cut()].tensors; }
   const std::vector<TensorSpec>& outputs() const override { return chain_.cuts[chain_.output_cut()].tensors; }
   Result<std::vector<KernelTime>> kernel_times() override {
-    return Error{ErrorCode::kInvalidArgument, "[engine] a model that runs in pieces has no kernel profile"};
+    return Error{ErrorCode::kInvalidArgument, "a model that runs in pieces has no kernel profile"};
   }
 
   Status run(std::span<const TensorView> given, std::span<RunOutput> results, const RunOptions& options) override {

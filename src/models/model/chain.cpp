@@ -28,7 +28,7 @@
 namespace tideline {
 namespace {
 
-Error chain_error(ErrorCode code, std::string message) { return Error{code, "[model] " + std::move(message)}; }
+Error chain_error(ErrorCode code, std::string message) { return Error{code, std::move(message)}; }
 
 TensorSpec measured_spec(const GraphTensor& tensor) { return {tensor.spec.name, tensor.spec.dtype, tensor.measured_shape}; }
 
@@ -368,7 +368,7 @@ class Maker {
 
   Status check_follow(const InputSection& section, const TensorSpec& declared) const {
     if (options_.sample_width == 0 || options_.sample_height == 0)
-      return Error{ErrorCode::kInvalidArgument, "[model] the model's sizes depend on the image: give one with --input FILE",
+      return Error{ErrorCode::kInvalidArgument, "the model's sizes depend on the image: give one with --input FILE",
                    ErrorReason::kSampleMissing};
     const std::size_t side = section.layout == ImageLayout::kNchw ? 2 : 1;
     if (declared.shape.size() == 4 && declared.shape[side] == kUnknownDim && declared.shape[side + 1] == kUnknownDim) return {};

@@ -97,7 +97,7 @@ Result<TensorId> output_named(const Graph& graph, const std::string& name) {
     names.push_back(graph.tensor(id).spec.name);
     if (names.back() == name) return id;
   }
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[model] an exit is '{}', but the outputs are: {}", printable(name),
+  return Error{ErrorCode::kInvalidArgument, fmt::format("an exit is '{}', but the outputs are: {}", printable(name),
                                                         printable(fmt::format("{}", fmt::join(names, ", ")), 400))};
 }
 

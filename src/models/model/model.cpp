@@ -143,7 +143,7 @@ Result<std::unique_ptr<Model::Impl>> make_impl(const ByteSource& bytes, std::str
   impl->name = printable(name, 255);
   impl->stored = bytes;
   if (const Status status = parse_into(*impl, folders, options); !status)
-    return Error{status.error().code, fmt::format("[model] '{}': {}", impl->name, status.error().message)};
+    return Error{status.error().code, fmt::format("'{}': {}", impl->name, status.error().message)};
   return impl;
 }
 
@@ -175,7 +175,7 @@ Status apply_shapes(Model::Impl& impl, const std::vector<Model::KnownShape>& sha
     const auto found = impl.built.tensor_by_name.find(shape.tensor);
     if (found == impl.built.tensor_by_name.end())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[model] '{}' has no tensor '{}' to give a shape", impl.name, printable(shape.tensor))};
+                   fmt::format("'{}' has no tensor '{}' to give a shape", impl.name, printable(shape.tensor))};
     GraphTensor& tensor = graph.tensors[static_cast<std::size_t>(found->second)];
     Bytes bytes = 0;
     if (element_bytes(shape.dtype) > 0) {
@@ -277,13 +277,13 @@ Status Model::fix_shapes(const std::map<std::string, std::vector<std::int64_t>>&
   if (const Status status =
           fix_inputs(*impl_->proto.mutable_graph(), {.shapes = shapes, .input = std::nullopt, .outputs = {}, .exits = {}});
       !status)
-    return Error{status.error().code, fmt::format("[model] '{}': {}", impl_->name, status.error().message)};
+    return Error{status.error().code, fmt::format("'{}': {}", impl_->name, status.error().message)};
   return build(*impl_);
 }
 
 Status Model::set_default(const Tensor& value) {
   const auto refused = [&](std::string_view why) {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[model] '{}': {}", impl_->name, why)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}': {}", impl_->name, why)};
   };
   const auto declared = std::find_if(impl_->default_inputs.begin(), impl_->default_inputs.end(),
                                      [&](const auto& input) { return input.name() == value.spec.name; });

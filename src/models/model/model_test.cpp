@@ -166,7 +166,7 @@ TEST(ModelRefuses, EveryDamageWithASentenceThatNamesIt) {
     const auto result = parse(model);
     ASSERT_FALSE(result);
     EXPECT_NE(result.error().message.find(hostile.says), std::string::npos) << result.error().message;
-    EXPECT_TRUE(result.error().message.starts_with("[model] 'test.onnx': "));
+    EXPECT_TRUE(result.error().message.starts_with("'test.onnx': "));
     EXPECT_EQ(result.error().message.find('\n'), std::string::npos);
     const ErrorCode code = result.error().code;
     EXPECT_TRUE(code == ErrorCode::kInvalidArgument || code == ErrorCode::kCorrupt || code == ErrorCode::kUnsupported);

@@ -54,7 +54,7 @@ Result<TensorSize> onnx_tensor_size(const onnx::TensorProto& tensor);
 // Names are UTF-8 without NUL, at most limits::kNameBytesMax long; `what` is for the error.
 Status check_name(std::string_view name, std::string_view what);
 
-// The parts of reading say only what is wrong; Model puts "[model] 'net.onnx': " in front.
+// The parts of reading say only what is wrong; Model puts "'net.onnx': " in front.
 inline Error model_error(std::string message, ErrorCode code = ErrorCode::kInvalidArgument) {
   return Error{code, std::move(message)};
 }

@@ -25,7 +25,7 @@ Status check_onnx_size(Bytes size) {
   if (size <= limits::kModelFileBytesMax) return {};
   return Error{
       ErrorCode::kUnsupported,
-      fmt::format("[model] with its weights in one file it would have {}, above the format's limit of 2 GB", format_bytes(size))};
+      fmt::format("with its weights in one file it would have {}, above the format's limit of 2 GB", format_bytes(size))};
 }
 
 // An initialiser with aligned data. The padding is two doc strings, before and after the data, of a constant total length: so no
@@ -97,7 +97,7 @@ class OnnxWriter {
     TIDELINE_CHECK_OK(check_onnx_size(bytes_.size() + size));
     bytes_ += field_head(field, size);
     if (message.AppendToString(&bytes_)) return {};
-    return Error{ErrorCode::kInternal, "[model] protobuf could not write the model"};
+    return Error{ErrorCode::kInternal, "protobuf could not write the model"};
   }
 
   bool align(const onnx::TensorProto& tensor, const std::string& name) {

@@ -71,7 +71,7 @@ Status refill_cuts(const Graph& graph, const OpBlocks& placed, Chain& chain) {
     for (std::uint32_t block = maker; block < last_reader[i]; ++block) {
       if (!tensor.is_measured || element_bytes(tensor.spec.dtype) == 0)
         return Error{ErrorCode::kUnsupported,
-                     fmt::format("[model] with open sizes, '{}' crosses a cut and cannot be sent: fix the sizes with --shape",
+                     fmt::format("with open sizes, '{}' crosses a cut and cannot be sent: fix the sizes with --shape",
                                  printable(tensor.spec.name))};
       chain.cuts[block + 1].tensors.push_back({tensor.spec.name, tensor.spec.dtype, tensor.measured_shape});
     }
@@ -101,7 +101,7 @@ Result<Chain> open_chain(const Graph& open, Chain fixed) {
            (tensor->producer != kNoOp && std::ranges::all_of(open.op(tensor->producer).inputs, is_noisy));
   };
   if (fixed.noise && !std::ranges::all_of(fixed.cuts[fixed.noise_cut].tensors, is_sent_anyway))
-    return Error{ErrorCode::kUnsupported, "[model] noise: an open size would bypass the noise: fix the sizes with --shape"};
+    return Error{ErrorCode::kUnsupported, "noise: an open size would bypass the noise: fix the sizes with --shape"};
   return fixed;
 }
 

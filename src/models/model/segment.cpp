@@ -22,7 +22,7 @@
 namespace tideline {
 namespace {
 
-Error segment_error(ErrorCode code, std::string message) { return Error{code, "[segment] " + std::move(message)}; }
+Error segment_error(ErrorCode code, std::string message) { return Error{code, std::move(message)}; }
 
 // What a segment takes, makes and consists of, before anything is written.
 struct Contents {

@@ -18,7 +18,7 @@ constexpr std::uint32_t kVersion = 1;
 constexpr std::uint32_t kLargeVersion = 2;
 constexpr std::string_view kName = "segment header";
 
-Error corrupt(std::string message) { return Error{ErrorCode::kCorrupt, "[segment] " + std::move(message)}; }
+Error corrupt(std::string message) { return Error{ErrorCode::kCorrupt, std::move(message)}; }
 
 template <typename T>
 void append_little_endian(std::string& bytes, T value) {
@@ -180,7 +180,7 @@ Result<std::string> write_segment_header(const SegmentParts& parts, std::uint64_
   if (parts.input) header["input_section"] = json::parse(write_input_section(*parts.input));
   const std::string text = header.dump();
   if (text.size() > limits::kSegmentHeaderBytesMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("[segment] the header would have {} bytes, above the limit of {}",
+    return Error{ErrorCode::kUnsupported, fmt::format("the header would have {} bytes, above the limit of {}",
                                                       text.size(), limits::kSegmentHeaderBytesMax)};
   std::string bytes;
   bytes += kMagic;

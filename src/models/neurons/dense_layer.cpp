@@ -103,7 +103,7 @@ Result<std::vector<std::uint32_t>> dense_layers(const Model& model, const Chain&
                                                 const std::vector<std::uint32_t>& wanted) {
   if (chain.signal || !chain.state.empty())
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[neurons] layers cannot be divided in a model with {}: use a plan with cuts",
+                 fmt::format("layers cannot be divided in a model with {}: use a plan with cuts",
                              chain.signal ? "a series or sound as input" : "`state`")};
   std::vector<std::uint32_t> all;
   for (std::uint32_t block = first_block; block < chain.output_cut(); ++block)
@@ -111,13 +111,13 @@ Result<std::vector<std::uint32_t>> dense_layers(const Model& model, const Chain&
   const char* const where = first_block > 0 ? " behind the strips" : "";
   if (all.empty())
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[neurons] the model has no fully connected layer{} that can be divided: a Gemm or MatMul with "
+                 fmt::format("the model has no fully connected layer{} that can be divided: a Gemm or MatMul with "
                              "constant float32 weights and an input of fixed shape, outside of branches",
                              where)};
   for (const std::uint32_t block : wanted)
     if (!std::ranges::binary_search(all, block))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[neurons] block {} is no fully connected layer{} that can be divided; these are: {}", block,
+                   fmt::format("block {} is no fully connected layer{} that can be divided; these are: {}", block,
                                where, fmt::join(all, ", "))};
   return wanted.empty() ? all : wanted;
 }
@@ -126,11 +126,11 @@ Result<DenseLayer> DenseLayer::read(Engine& engine, const Model& model, const Ch
   // Planners take the block from a profile, which is a file.
   if (!is_dense_layer(model, chain, block))
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[neurons] block {} is no fully connected layer that can be divided", block)};
+                 fmt::format("block {} is no fully connected layer that can be divided", block)};
   onnx::ModelProto proto;
   {
     TIDELINE_TRY(const std::string onnx, extract_onnx(model, chain, block, block));
-    if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "[neurons] the layer cannot be read again"};
+    if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "the layer cannot be read again"};
   }
   // The ops that make its constants come first.
   const onnx::NodeProto& node = *proto.graph().node().rbegin();
@@ -151,7 +151,7 @@ Result<DenseLayer> DenseLayer::read(Engine& engine, const Model& model, const Ch
                     .values = std::move(matrix.values)};
   if (layer.weights_.values.size() != layer.weights_.inputs * layer.weights_.outputs)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[neurons] the weights of block {} are not one matrix, and cannot be divided", block)};
+                 fmt::format("the weights of block {} are not one matrix, and cannot be divided", block)};
   if (const onnx::AttributeProto* alpha = find_attribute(node, "alpha")) layer.scale_ = alpha->f();
   layer.operator_ = std::move(op);
   return layer;

@@ -80,7 +80,7 @@ Status NoiseBlock::apply(std::span<float> features) const {
   }
   if (!sampler.failed()) return {};
   std::ranges::fill(features, 0.0F);
-  return Error{ErrorCode::kInternal, "[noise] OpenSSL's random generator failed"};
+  return Error{ErrorCode::kInternal, "OpenSSL's random generator failed"};
 }
 
 }  // namespace tideline

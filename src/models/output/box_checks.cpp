@@ -16,7 +16,7 @@ constexpr float kCellsLogMax = 20;
 
 Error refused(const OutputStep& step, const TensorSpec& in, std::string_view why) {
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[output] {} is not an output of the format '{}': {}", describe(in), to_string(step.format), why)};
+               fmt::format("{} is not an output of the format '{}': {}", describe(in), to_string(step.format), why)};
 }
 
 constexpr std::string_view kFinished =

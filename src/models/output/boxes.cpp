@@ -25,7 +25,7 @@ Error refused(const OutputStep& step, std::span<const TensorSpec> in, std::strin
   std::vector<std::string> found;
   for (const TensorSpec& spec : in) found.push_back(describe(spec));
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[output] boxes of the format '{}' are read from {}, found {}{}{}", to_string(step.format), expected,
+               fmt::format("boxes of the format '{}' are read from {}, found {}{}{}", to_string(step.format), expected,
                            fmt::join(found, " and "), hint.empty() ? "" : ", ", hint)};
 }
 

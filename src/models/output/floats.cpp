@@ -11,7 +11,7 @@ Result<Bytes> bytes_of(const TensorView& tensor) {
   TIDELINE_TRY(const Bytes bytes, byte_size(tensor.spec->dtype, tensor.spec->shape));
   if (bytes == tensor.bytes.size()) return bytes;
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[output] a step got {} bytes for {}", tensor.bytes.size(), describe(*tensor.spec))};
+               fmt::format("a step got {} bytes for {}", tensor.bytes.size(), describe(*tensor.spec))};
 }
 
 template <typename T>
@@ -39,7 +39,7 @@ Result<Floats> Floats::of_numbers(const TensorView& tensor) {
 Result<Floats> Floats::of(const TensorView& tensor) {
   const TensorSpec& spec = *tensor.spec;
   if (!is_float(spec.dtype))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[output] a step reads float32 or float16, found {}", describe(spec))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("a step reads float32 or float16, found {}", describe(spec))};
   TIDELINE_TRY(const Bytes bytes, bytes_of(tensor));
   Floats floats;
   const auto address = reinterpret_cast<std::uintptr_t>(tensor.bytes.data());

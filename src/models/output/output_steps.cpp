@@ -24,7 +24,7 @@ constexpr std::int64_t kTextNumbers = sizeof(TextBox) / sizeof(float);
 constexpr std::uint64_t kComparisonsMax = limits::kBoxCandidatesMax * limits::kBoxesMax;
 
 Error refused(OutputKind kind, std::string_view why) {
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[output] the step '{}' {}", to_string(kind), why)};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("the step '{}' {}", to_string(kind), why)};
 }
 
 // The position of the axis in a shape whose rank is known.

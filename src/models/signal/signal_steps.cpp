@@ -16,7 +16,7 @@ namespace tideline {
 namespace {
 
 Error step_refusal(InputStep step, std::string_view why) {
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[input] the step '{}' {}", to_string(step), why)};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("the step '{}' {}", to_string(step), why)};
 }
 
 Tensor float_tensor(std::vector<std::int64_t> shape, std::span<const float> values) {
@@ -52,14 +52,14 @@ Status check_clip_length(const SignalSection& section, std::uint64_t samples) {
   if (section.crop != ClipCrop::kRefuse || samples <= section.samples() + 1ULL) return {};
   return Error{
       ErrorCode::kInvalidArgument,
-      fmt::format("[input] the clip lasts {:.4g} s, but the model's window {:.4g} s: send one window in each request, or "
+      fmt::format("the clip lasts {:.4g} s, but the model's window {:.4g} s: send one window in each request, or "
                   "set `crop: start` or `crop: centre` in the input section",
                   static_cast<double>(samples) / section.rate, section.samples() / section.rate)};
 }
 
 Result<Tensor> resample_step(const SignalSection& section, const TensorView& in) {
   auto clip = decode_wav(in.bytes, section.channel);
-  if (!clip) return Error{clip.error().code, "[input] " + clip.error().message};
+  if (!clip) return Error{clip.error().code, clip.error().message};
   if (clip->samples.empty()) return step_refusal(InputStep::kResample, "got a WAV file without samples");
   const std::uint64_t samples = clip->samples.size() * std::uint64_t{section.sound_rate()} / clip->rate;
   TIDELINE_CHECK_OK(check_clip_length(section, samples));

@@ -99,7 +99,7 @@ Status compute_features(const SoundFeatures& features, double rate, std::span<co
   // The plan holds scratch memory, so each call has its own.
   const std::unique_ptr<kiss_fftr_state, void (*)(void*)> fft(kiss_fftr_alloc(static_cast<int>(size), 0, nullptr, nullptr),
                                                               std::free);
-  if (fft == nullptr) return Error{ErrorCode::kOverloaded, "[input] out of memory while computing features"};
+  if (fft == nullptr) return Error{ErrorCode::kOverloaded, "out of memory while computing features"};
   const bool is_mfcc = features.type == FeatureType::kMfcc;
   const std::vector<float> taper = taper_weights(features);
   const std::vector<MelFilter> filters = mel_filters(features, rate);

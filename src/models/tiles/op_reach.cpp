@@ -122,7 +122,7 @@ Result<Reach> window_reach(const onnx::NodeProto& node, int side, std::int64_t k
 }  // namespace
 
 Error unsupported_op(const onnx::NodeProto& node, std::string_view why) {
-  return Error{ErrorCode::kUnsupported, fmt::format("[tiles] '{}' ({}) {}", printable(node.output(0)), node.op_type(), why)};
+  return Error{ErrorCode::kUnsupported, fmt::format("'{}' ({}) {}", printable(node.output(0)), node.op_type(), why)};
 }
 
 Result<OpReach> reach_of(const onnx::NodeProto& node, const ShapeOf& shape_of, const std::set<std::string>& constants) {

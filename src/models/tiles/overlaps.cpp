@@ -29,7 +29,7 @@ constexpr bool is_before(Side side) { return side == Side::kUp || side == Side::
 
 Error too_small() {
   return Error{ErrorCode::kUnsupported,
-               "[tiles] the tiles are so small that their neighbours compute all of a layer: use a coarser grid, an earlier "
+               "the tiles are so small that their neighbours compute all of a layer: use a coarser grid, an earlier "
                "--last-block, or omit --reuse"};
 }
 
@@ -72,11 +72,11 @@ class OverlapMaker {
   Status look() {
     if (part_.opset() < kOpsetLeast)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[tiles] the model uses ONNX opset {}; reusing overlaps needs opset {} or later: omit --reuse",
+                   fmt::format("the model uses ONNX opset {}; reusing overlaps needs opset {} or later: omit --reuse",
                                part_.opset(), kOpsetLeast)};
     for (const std::size_t axis : {0, 1})
       if (parts_[axis] < 1 || parts_[axis] > points(result(), axis))
-        return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] {} x {} tiles of a result with {} x {} points", parts_[0],
+        return Error{ErrorCode::kInvalidArgument, fmt::format("{} x {} tiles of a result with {} x {} points", parts_[0],
                                                               parts_[1], points(result(), 0), points(result(), 1))};
     std::set<std::string> needed{result()};
     for (int n = graph().node_size() - 1; n >= 0; --n) {
@@ -86,7 +86,7 @@ class OverlapMaker {
                                           [&](const std::string& other) { return needed.contains(other); });
       if (!is_single)
         return Error{ErrorCode::kUnsupported,
-                     fmt::format("[tiles] '{}' ({}) has several results", printable(made), op(n).op_type())};
+                     fmt::format("'{}' ({}) has several results", printable(made), op(n).op_type())};
       if (!needed.contains(made)) continue;
       ops_.push_back(n);
       for (const std::string& name : op(n).input())
@@ -97,7 +97,7 @@ class OverlapMaker {
     }
     std::reverse(ops_.begin(), ops_.end());
     if (readers_.contains(result()))
-      return Error{ErrorCode::kUnsupported, fmt::format("[tiles] '{}' is read inside the part too", printable(result()))};
+      return Error{ErrorCode::kUnsupported, fmt::format("'{}' is read inside the part too", printable(result()))};
     return {};
   }
 
@@ -445,7 +445,7 @@ Result<std::vector<Tensor>> overlap_inputs(const OverlapTiles& part, const Overl
       const std::vector<Tensor>* outputs = from.at(border.side);
       if (outputs == nullptr || place >= outputs->size() || (*outputs)[place].spec.shape != taken.spec.shape ||
           (*outputs)[place].data.size() != taken.data.size())
-        return Error{ErrorCode::kCorrupt, "[tiles] a neighbouring tile sent data that does not match this tile"};
+        return Error{ErrorCode::kCorrupt, "a neighbouring tile sent data that does not match this tile"};
       taken.data = Buffer::copy_of((*outputs)[place].data.span());
     }
     inputs.push_back(std::move(taken));
@@ -457,7 +457,7 @@ Status place_overlap_tile(const OverlapTiles& part, const OverlapTiles::Tile& ti
                           std::span<std::byte> whole) {
   const std::vector<std::int64_t> shape{1, part.output.shape[1], tile.result[0].size(), tile.result[1].size()};
   if (made.spec.shape != shape || made.data.size() != static_cast<std::size_t>(shape[1] * shape[2] * shape[3]) * sizeof(float))
-    return Error{ErrorCode::kCorrupt, "[tiles] a worker returned a result of the wrong size"};
+    return Error{ErrorCode::kCorrupt, "a worker returned a result of the wrong size"};
   each_line(part.output, tile.result, [&](std::size_t to, std::size_t from, std::size_t bytes) {
     std::memcpy(whole.data() + to, made.data.data() + from, bytes);
   });

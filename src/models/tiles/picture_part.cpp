@@ -19,13 +19,13 @@ Status check_ends(const PicturePart& part) {
   const onnx::GraphProto& graph = part.graph();
   if (graph.input_size() != 1 || graph.output_size() != 1)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[tiles] these blocks do not begin and end with one tensor each: they read {} and write {}",
+                 fmt::format("these blocks do not begin and end with one tensor each: they read {} and write {}",
                              graph.input_size(), graph.output_size())};
   for (const onnx::ValueInfoProto* end : {&graph.input(0), &graph.output(0)}) {
     const TensorSpec spec = part.spec_of(end->name());
     if (spec.dtype != DType::kFloat32 || spec.shape.size() != 4 || spec.shape[0] != 1)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[tiles] '{}' is {}, not one float32 feature map: batch 1, channels, rows, columns",
+                   fmt::format("'{}' is {}, not one float32 feature map: batch 1, channels, rows, columns",
                                printable(spec.name), describe(spec))};
   }
   return {};
@@ -59,7 +59,7 @@ Result<PicturePart> PicturePart::make(const Model& model, const Chain& chain, st
   }
   TIDELINE_TRY(const std::string onnx, extract_onnx(model, chain, first_block, last_block));
   onnx::ModelProto proto;
-  if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "[tiles] the part cannot be read again"};
+  if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "the part cannot be read again"};
   PicturePart part(model, std::move(proto));
   TIDELINE_CHECK_OK(part.look(model, chain));
   return part;
@@ -96,7 +96,7 @@ Status PicturePart::look(const Model& whole, const Chain& chain) {
   TIDELINE_CHECK_OK(check_ends(*this));
   for (const onnx::OperatorSetIdProto& opset : part_.opset_import())
     if (opset.domain().empty()) opset_ = opset.version();
-  if (opset_ < 7) return Error{ErrorCode::kUnsupported, "[tiles] the model uses an ONNX opset older than version 7"};
+  if (opset_ < 7) return Error{ErrorCode::kUnsupported, "the model uses an ONNX opset older than version 7"};
   for (const onnx::TensorProto& weight : graph().initializer()) constants_.insert(weight.name());
   for (const onnx::SparseTensorProto& weight : graph().sparse_initializer()) constants_.insert(weight.values().name());
   const ShapeOf shape_of = [this](const std::string& name) -> const std::vector<std::int64_t>& { return shape(name); };

@@ -121,7 +121,7 @@ Status StripPicture::put(std::size_t tensor, const std::vector<std::int64_t>& wh
   const Pieces pieces = pieces_of(spec, part_.axis);
   const auto all = static_cast<std::size_t>(all_lines(tensor));
   if (lines.data.size() != pieces.count * pieces.bytes * which.size())
-    return Error{ErrorCode::kCorrupt, fmt::format("[strips] received {} lines of '{}', expected {}", describe(lines.spec),
+    return Error{ErrorCode::kCorrupt, fmt::format("received {} lines of '{}', expected {}", describe(lines.spec),
                                                   printable(spec.name), which.size())};
   Tensor& whole = whole_[tensor];
   if (whole.data.empty()) whole = {.spec = spec, .data = Buffer(pieces.count * pieces.bytes * all)};
@@ -172,7 +172,7 @@ std::vector<Tensor> StripPicture::inputs(std::size_t step, std::size_t node) {
 
 Status StripPicture::take(std::size_t step, std::size_t node, const std::vector<Tensor>& lines) {
   const std::vector<std::size_t>& makes = part_.steps[step].makes;
-  if (lines.size() < makes.size()) return Error{ErrorCode::kCorrupt, "[strips] a node returned fewer tensors than requested"};
+  if (lines.size() < makes.size()) return Error{ErrorCode::kCorrupt, "a node returned fewer tensors than requested"};
   const bool is_last = step + 1 == part_.steps.size();
   for (std::size_t i = 0; i < makes.size(); ++i) {
     const Span own = span_of(makes[i], node);

@@ -109,7 +109,7 @@ TEST(Strips, WhatNeedsTheWholePictureIsNamed) {
   const auto pooled = known(*engine, network.model).value();
   const auto all = make_strips(pooled.model, pooled.chain, 0, 1);
   ASSERT_FALSE(all);
-  EXPECT_EQ(all.error().message, "[tiles] 'y' (GlobalAveragePool) needs more than the neighbourhood of each point");
+  EXPECT_EQ(all.error().message, "'y' (GlobalAveragePool) needs more than the neighbourhood of each point");
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ struct TileCrew::Job {
                           {turn.from[0].get(), turn.from[1].get(), turn.from[2].get(), turn.from[3].get()});
   }
   Status place(std::size_t tile, std::vector<Tensor>& outputs) {
-    if (outputs.empty()) return Error{ErrorCode::kCorrupt, "[tiles] a worker returned no result"};
+    if (outputs.empty()) return Error{ErrorCode::kCorrupt, "a worker returned no result"};
     if (!answer.results.empty()) {
       answer.results[tile].swap(outputs);
       return {};
@@ -48,7 +48,7 @@ struct TileCrew::Job {
     const std::span<std::byte> whole = answer.output.data.span();
     if (overlapping) return place_overlap_tile(*overlapping, overlapping->tiles[tile], made, whole);
     if (made.data.size() != static_cast<std::size_t>(part->height * part->width * part->output.shape[1]) * sizeof(float))
-      return Error{ErrorCode::kCorrupt, "[tiles] a worker returned a result of the wrong size"};
+      return Error{ErrorCode::kCorrupt, "a worker returned a result of the wrong size"};
     place_tile(*part, part->tiles[tile], made.data.span(), whole);
     return {};
   }
@@ -147,8 +147,8 @@ Result<TileCrew::Answer> TileCrew::run(const std::shared_ptr<Job>& job, SteadyTi
   job_ = nullptr;
   pool_.changed_.notify_all();
   if (is_done) return std::move(job->answer);
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[tiles] interrupted"};
-  if (!has_failed) return Error{ErrorCode::kDeadlineExceeded, "[tiles] the tiles were not done before the deadline"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
+  if (!has_failed) return Error{ErrorCode::kDeadlineExceeded, "the tiles were not done before the deadline"};
   return *job->failure;
 }
 

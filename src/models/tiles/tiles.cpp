@@ -21,7 +21,7 @@ constexpr const char* kColumn = "tile.column";
 // The first with Where.
 constexpr std::int64_t kMaskOpset = 9;
 
-Error tiles_error(ErrorCode code, std::string message) { return Error{code, "[tiles] " + std::move(message)}; }
+Error tiles_error(ErrorCode code, std::string message) { return Error{code, std::move(message)}; }
 
 // What a tile needs of a picture.
 struct Window {

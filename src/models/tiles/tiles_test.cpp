@@ -123,10 +123,10 @@ TEST(Tiles, WhatNeedsTheWholePictureIsNamed) {
   EXPECT_EQ(last_tiled_block(pooled.model, pooled.chain, 0), 0u);
   const auto all = make_tiles(pooled.model, pooled.chain, 0, 2, {.rows = 2, .columns = 2});
   ASSERT_FALSE(all);
-  EXPECT_EQ(all.error().message, "[tiles] 'mean' (GlobalAveragePool) needs more than the neighbourhood of each point");
+  EXPECT_EQ(all.error().message, "'mean' (GlobalAveragePool) needs more than the neighbourhood of each point");
   const auto fine = make_tiles(pooled.model, pooled.chain, 0, 0, {.rows = 13, .columns = 2});
   ASSERT_FALSE(fine);
-  EXPECT_EQ(fine.error().message, "[tiles] 13 x 2 tiles of a result with 12 x 12 points");
+  EXPECT_EQ(fine.error().message, "13 x 2 tiles of a result with 12 x 12 points");
 }
 
 }  // namespace

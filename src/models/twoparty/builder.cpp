@@ -213,7 +213,7 @@ Status CircuitBuilder::quantise(Weights& weights) const {
 Error CircuitBuilder::weight_error(std::size_t gate, std::string_view problem) const {
   const Origin& origin = origins_[gate];
   return {ErrorCode::kInvalidArgument,
-          fmt::format("[two-party] {}{} has a weight that is {}", origin.first,
+          fmt::format("{}{} has a weight that is {}", origin.first,
                       origin.folded == origin.first ? "" : ", merged with " + origin.folded + ",", problem)};
 }
 
@@ -232,7 +232,7 @@ Result<Lowered> CircuitBuilder::finish() && {
   lowered.scales.limit = exponent.value_or(0);
   // The decoder refuses exponents that no float32 needs.
   if (!exponent || !decode_scales(encode_scales(lowered.scales), circuit_))
-    return Error{ErrorCode::kUnsupported, "[two-party] no scales keep the values of these layers within the fixed-point range"};
+    return Error{ErrorCode::kUnsupported, "no scales keep the values of these layers within the fixed-point range"};
   if (!checked.empty()) {
     add_range_check(checked, *exponent);
     TIDELINE_CHECK_OK(validate(circuit_));

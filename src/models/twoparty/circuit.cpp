@@ -15,13 +15,13 @@ namespace {
 constexpr std::size_t kKnotsMax = 64;
 
 Error inconsistent(std::string_view what) {
-  return {ErrorCode::kCorrupt, fmt::format("[two-party] the circuit is inconsistent: {}", what)};
+  return {ErrorCode::kCorrupt, fmt::format("the circuit is inconsistent: {}", what)};
 }
 
 Status within(std::uint64_t found, std::uint64_t limit, std::string_view what) {
   if (found <= limit) return {};
   return Error{ErrorCode::kUnsupported,
-               fmt::format("[two-party] a request needs {} {}, above the limit of {}; use a later cut or a smaller model", found,
+               fmt::format("a request needs {} {}, above the limit of {}; use a later cut or a smaller model", found,
                            what, limit)};
 }
 

@@ -92,12 +92,12 @@ std::string encode_circuit(const Circuit& circuit) {
 
 Result<Circuit> decode_circuit(std::string_view bytes) {
   if (bytes.size() > kCircuitBytesMax || !bytes.starts_with(kCircuitMagic))
-    return Error{ErrorCode::kCorrupt, "[two-party] the bytes are not a circuit of this version of the protocol"};
+    return Error{ErrorCode::kCorrupt, "the bytes are not a circuit of this version of the protocol"};
   CircuitDecoder decoder{bytes.substr(kCircuitMagic.size())};
   Circuit circuit;
   decoder.field(circuit);
   if (decoder.failed || !decoder.rest.empty())
-    return Error{ErrorCode::kCorrupt, "[two-party] the circuit is truncated or damaged"};
+    return Error{ErrorCode::kCorrupt, "the circuit is truncated or damaged"};
   TIDELINE_CHECK_OK(validate(circuit));
   return circuit;
 }

@@ -20,7 +20,7 @@ Result<Material> Material::decode(std::string bytes) {
   const bool for_device = has_header && material.role() == Role::kDevice && b.size() == kCorrectionsAt;
   const bool for_server = has_header && material.role() == Role::kServer && (b.size() - kCorrectionsAt) % sizeof(Word) == 0;
   if (!for_device && !for_server)
-    return Error{ErrorCode::kCorrupt, "[two-party] the bytes are not a dealer's material of this version of the protocol"};
+    return Error{ErrorCode::kCorrupt, "the bytes are not a dealer's material of this version of the protocol"};
   return material;
 }
 
@@ -70,7 +70,7 @@ Result<Deal> deal(const Circuit& circuit) {
   };
   std::string device = header(Role::kDevice, kCorrectionsAt);
   std::string server = header(Role::kServer, server_bytes);
-  if (!random) return Error{ErrorCode::kInternal, "[two-party] OpenSSL's random generator failed"};
+  if (!random) return Error{ErrorCode::kInternal, "OpenSSL's random generator failed"};
 
   Dealing dealing(device, server);
   for (const Gate& gate : circuit.gates) deal_gate(dealing, circuit, gate);

@@ -12,7 +12,7 @@ namespace tideline::twoparty {
 namespace {
 
 Error invalid_input(const TensorSpec& spec, std::string_view problem) {
-  return {ErrorCode::kInvalidArgument, fmt::format("[two-party] input '{}' {}", printable(spec.name), problem)};
+  return {ErrorCode::kInvalidArgument, fmt::format("input '{}' {}", printable(spec.name), problem)};
 }
 
 void normalise(const Output& output, std::vector<double>& numbers) {
@@ -73,7 +73,7 @@ Tensor decode_output(const Circuit& circuit, const Output& output, const Words& 
 Status check_weights(const Circuit& circuit, const Weights& weights) {
   if (std::ranges::equal(circuit.gates, weights.of_gate, {}, secret_count, [](const Words& words) { return words.size(); }))
     return {};
-  return Error{ErrorCode::kInvalidArgument, "[two-party] the weights belong to another circuit"};
+  return Error{ErrorCode::kInvalidArgument, "the weights belong to another circuit"};
 }
 
 }  // namespace tideline::twoparty

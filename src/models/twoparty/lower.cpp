@@ -70,7 +70,7 @@ Handler handler_of(const Node& node) {
 }
 
 Error refusal(const Node& node, const Error& cause) {
-  return {cause.code, fmt::format("[two-party] {} cannot run privately: {}", node_label(node), cause.message)};
+  return {cause.code, fmt::format("{} cannot run privately: {}", node_label(node), cause.message)};
 }
 
 class GraphWalk {
@@ -127,7 +127,7 @@ class GraphWalk {
     const bool is_float = value.type().tensor_type().elem_type() == onnx::TensorProto::FLOAT;
     if (const Status status = is_float ? check_shape(spec.shape) : unsupported("it must be float32"); !status)
       return unsupported(
-          fmt::format("[two-party] tensor '{}' cannot be shared: {}", printable(spec.name), status.error().message));
+          fmt::format("tensor '{}' cannot be shared: {}", printable(spec.name), status.error().message));
     define(spec.name, shared_operand(g_.builder.input(spec), spec.shape));
     return {};
   }
@@ -135,7 +135,7 @@ class GraphWalk {
   Status add_output(const std::string& name) {
     const auto found = g_.operands.find(name);
     if (found == g_.operands.end() || !found->second.gate)
-      return unsupported(fmt::format("[two-party] output '{}' is not the first output of a layer", printable(name)));
+      return unsupported(fmt::format("output '{}' is not the first output of a layer", printable(name)));
     const Operand& operand = found->second;
     if (operand.transposition) return refusal(*operand.transposition->node, unsupported(std::string(kTransposeRule)));
     Output output{.gate = *operand.gate, .finish = operand.finish, .length = operand.length, .stride = operand.stride};
@@ -173,7 +173,7 @@ class GraphWalk {
 Result<Lowered> lower(std::string_view onnx, std::span<const TensorSpec> inputs) {
   Sha256 unused;
   const Result<onnx::ModelProto> model = read_onnx(onnx, {}, unused);
-  if (!model) return Error{model.error().code, "[two-party] the model cannot be read: " + model.error().message};
+  if (!model) return Error{model.error().code, "the model cannot be read: " + model.error().message};
   return GraphWalk(*model).run(inputs);
 }
 

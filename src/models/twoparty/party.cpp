@@ -22,7 +22,7 @@ class Evaluator {
   static Result<std::unique_ptr<Evaluator>> start(const Circuit& circuit, const Weights* weights, Material material,
                                                   std::vector<Words> inputs) {
     const auto invalid = [](std::string_view problem) {
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[two-party] the dealer's material {}", problem)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("the dealer's material {}", problem)};
     };
     if (material.bytes().empty()) return invalid("has been used; each request needs a new deal");
     if (material.role() != (weights == nullptr ? Role::kDevice : Role::kServer)) return invalid("is for the other party");
@@ -48,12 +48,12 @@ class Evaluator {
 
   // Checks the peer's message. The party counts as failed until end_round(), so that it cannot go on after an exception either.
   Status begin_round(std::string_view message) {
-    if (failed_ || done()) return Error{ErrorCode::kCorrupt, "[two-party] a message arrived for a request that has ended"};
+    if (failed_ || done()) return Error{ErrorCode::kCorrupt, "a message arrived for a request that has ended"};
     failed_ = true;
     const Round& round = schedule_.cost.rounds[round_];
     const std::uint64_t expected = supply_.is_device() ? round.response : round.request;
     if (message.size() == expected) return {};
-    return Error{ErrorCode::kCorrupt, fmt::format("[two-party] the message of round {} must have {} bytes, but has {}",
+    return Error{ErrorCode::kCorrupt, fmt::format("the message of round {} must have {} bytes, but has {}",
                                                   round_ + 1, expected, message.size())};
   }
   void end_round() {
@@ -187,7 +187,7 @@ Result<std::string> ServerParty::respond(std::string_view request) {
   } else if (request.starts_with(evaluator_->id())) {
     request.remove_prefix(sizeof(MaterialId));
   } else {
-    return Error{ErrorCode::kCorrupt, "[two-party] device and server have material of different deals"};
+    return Error{ErrorCode::kCorrupt, "device and server have material of different deals"};
   }
   std::string response;
   evaluator_->send(response);

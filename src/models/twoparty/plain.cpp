@@ -115,7 +115,7 @@ Result<std::vector<Tensor>> evaluate_plain(const Circuit& circuit, const Weights
       const Wide element = plain_element(circuit, gate, values, weights.of_gate[index], at);
       if (element <= -limit || element >= limit)
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[two-party] a value of gate {} is not below {} in magnitude; scale the input or the model",
+                     fmt::format("a value of gate {} is not below {} in magnitude; scale the input or the model",
                                  index, kMagnitudeLimit)};
       value[at] = static_cast<std::int64_t>(element);
     }

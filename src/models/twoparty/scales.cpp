@@ -91,7 +91,7 @@ Result<std::vector<Tensor>> scale_inputs(const Circuit& circuit, const Scales& s
       // Neither the element nor its index is quoted: errors reach logs and other hosts.
       if (!(std::abs(number) <= limit && in_range(number)))
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[two-party] input '{}' has an element that is not finite or too large for fixed point; "
+                     fmt::format("input '{}' has an element that is not finite or too large for fixed point; "
                                  "magnitudes up to {:g} always fit: check the input's unit, or scale it",
                                  printable(spec.name), std::ldexp(limit, -std::ranges::max(scale.exponents)))};
       numbers[i] = static_cast<float>(number);
@@ -105,7 +105,7 @@ Result<std::vector<Tensor>> unscale_outputs(const Circuit& circuit, const Scales
                                             std::span<const Tensor> outputs) {
   if (outputs.size() > scales.outputs.size() && peak_of(outputs.back()) != 0)
     return Error{ErrorCode::kInvalidArgument,
-                 "[two-party] a hidden value of this request is too large for fixed point, so it has no result: check the "
+                 "a hidden value of this request is too large for fixed point, so it has no result: check the "
                  "input's unit, or scale it"};
   double input_peak = 0;
   for (const Tensor& input : inputs) input_peak = std::max(input_peak, peak_of(input));
@@ -123,7 +123,7 @@ Result<std::vector<Tensor>> unscale_outputs(const Circuit& circuit, const Scales
     // An input of zeros is exact, and an output may pass through zero while its inputs are large.
     if (input_peak > 0 && input_peak < std::ldexp(1.0, how.input_floor) && signal < std::ldexp(1.0, how.floor))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[two-party] the input is too small for fixed point, so output '{}' is lost in rounding: check "
+                   fmt::format("the input is too small for fixed point, so output '{}' is lost in rounding: check "
                                "the input's unit, or standardise it in the model",
                                printable(output.spec.name))};
     for (std::size_t i = 0; i < numbers.size(); ++i)
@@ -161,7 +161,7 @@ Result<Scales> decode_scales(std::string_view bytes, const Circuit& circuit) {
     output.input_floor = reader.exponent();
     output.floor = reader.exponent();
   }
-  if (!reader.is_complete()) return Error{ErrorCode::kCorrupt, "[two-party] the scales do not fit the circuit"};
+  if (!reader.is_complete()) return Error{ErrorCode::kCorrupt, "the scales do not fit the circuit"};
   return scales;
 }
 

@@ -485,7 +485,7 @@ Result<std::string> OnnxBuilder::finish(const FillWeight& fill) const {
     heads.push_back(std::move(head));
   }
   if (graph_bytes > limits::kModelFileBytesMax - 1024)
-    return Error{ErrorCode::kUnsupported, "[zoo] the model is over 2 GB, which one ONNX file cannot hold"};
+    return Error{ErrorCode::kUnsupported, "the model is over 2 GB, which one ONNX file cannot hold"};
 
   std::string out = outside.SerializeAsString();
   out.reserve(out.size() + 16 + graph_bytes);

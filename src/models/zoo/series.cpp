@@ -59,7 +59,7 @@ void build_series_autoencoder(zoo::OnnxBuilder& b, const zoo::Value& window, con
 
 Status check_series_size(std::string_view what, std::int64_t value, std::int64_t least, std::int64_t most) {
   if (value >= least && value <= most) return {};
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[zoo] {} must be {} to {}, found {}", what, least, most, value)};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("{} must be {} to {}, found {}", what, least, most, value)};
 }
 
 }  // namespace

@@ -29,7 +29,7 @@ std::string published_name(std::string_view ours, PublishedLayer published) {
   return fmt::format("{}.{}", published != nullptr ? published(ours.substr(0, dot)) : std::string(ours.substr(0, dot)), part);
 }
 
-Error refused(std::string message) { return Error{ErrorCode::kInvalidArgument, "[zoo] " + std::move(message)}; }
+Error refused(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 Status copy_floats(const StoredTensor& stored, char* bytes) {
   if (stored.dtype == DType::kFloat32) {

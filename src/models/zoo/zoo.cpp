@@ -85,8 +85,8 @@ Result<const Network*> find(std::string_view name) {
   const std::string_view near = nearest(name, names);
   return Error{ErrorCode::kNotFound,
                near.empty()
-                   ? fmt::format("[zoo] there is no network '{}'; `tideline zoo --list` shows all of them", printable(name))
-                   : fmt::format("[zoo] there is no network '{}'; did you mean '{}'?", printable(name), near)};
+                   ? fmt::format("there is no network '{}'; `tideline zoo --list` shows all of them", printable(name))
+                   : fmt::format("there is no network '{}'; did you mean '{}'?", printable(name), near)};
 }
 
 }  // namespace
@@ -115,7 +115,7 @@ Result<TrainedModel> zoo_model(std::string_view name, const StoredTensors& train
     for (const Network& other : networks())
       if (other.published.build != nullptr) names.push_back(other.entry.name);
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[zoo] '{}' cannot import weights; these can: {}", name, fmt::join(names, ", "))};
+                 fmt::format("'{}' cannot import weights; these can: {}", name, fmt::join(names, ", "))};
   }
   const StoredTensors weights = zoo::without_shared_prefix(trained);
   zoo::OnnxBuilder builder(name);

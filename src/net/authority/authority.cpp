@@ -27,7 +27,7 @@ constexpr int kRevocationsMax = 80'000;
 // RFC 5280 allows 20 bytes.
 constexpr std::size_t kSerialDigitsMax = 40;
 
-Error not_accepted(std::string_view why) { return {ErrorCode::kUnauthenticated, fmt::format("[trust] {}", why)}; }
+Error not_accepted(std::string_view why) { return {ErrorCode::kUnauthenticated, std::string(why)}; }
 
 Error bad_token(std::string_view why) {
   return not_accepted(fmt::format("the join token {}; create a new one with `tideline trust token`", why));
@@ -49,7 +49,7 @@ Result<std::string> parse_serial(const std::string& text) {
   if (serial.empty() || serial.size() > kSerialDigitsMax || serial.find_first_not_of("0123456789ABCDEF") != std::string::npos)
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format("[trust] '{}' is not a serial number: expected up to {} hexadecimal digits, as `tideline trust show` "
+        fmt::format("'{}' is not a serial number: expected up to {} hexadecimal digits, as `tideline trust show` "
                     "prints them",
                     printable(text), kSerialDigitsMax)};
   return serial.size() % 2 == 0 ? serial : "0" + serial;
@@ -63,7 +63,7 @@ Status wait_past_revocation(Ledger& ledger, const std::string& name) {
   if (trust::wall_now() == *revoked) std::this_thread::sleep_for(*revoked + kPastTheSecond - std::chrono::system_clock::now());
   if (const WallTime now = trust::wall_now(); now <= *revoked)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[trust] '{}' was revoked at {}, but this host's clock says {}; correct it, or choose another name",
+                 fmt::format("'{}' was revoked at {}, but this host's clock says {}; correct it, or choose another name",
                              name, trust::format_time(*revoked), trust::format_time(now))};
   return {};
 }
@@ -110,7 +110,7 @@ Result<Authority> Authority::create(const std::string& folder) {
   for (const std::string_view name : {kAuthorityKeyFile, trust::kAuthorityFile, kLedgerFile, trust::kRevokedFile})
     if (has_file(folder, name))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[trust] '{}' already exists, and an authority is never overwritten; name an empty folder",
+                   fmt::format("'{}' already exists, and an authority is never overwritten; name an empty folder",
                                printable(file_in(folder, name), 400))};
   TIDELINE_TRY(Root root, make_root(kRootLifetime));
   TIDELINE_TRY(const std::string key, private_key_pem(*root.key));
@@ -126,14 +126,14 @@ Result<Authority> Authority::create(const std::string& folder) {
 Result<Authority> Authority::open(const std::string& folder) {
   if (!has_file(folder, kAuthorityKeyFile))
     return Error{ErrorCode::kNotFound,
-                 fmt::format("[trust] '{}' has no readable {}; name the folder that `tideline trust init` created",
+                 fmt::format("'{}' has no readable {}; name the folder that `tideline trust init` created",
                              printable(folder, 400), kAuthorityKeyFile)};
   Root root;
   TIDELINE_TRY(root.key, read_key(file_in(folder, kAuthorityKeyFile)));
   TIDELINE_TRY(auto certificates, read_certificates(file_in(folder, trust::kAuthorityFile)));
   root.certificate = std::move(certificates.front());
   if (!is_pair(*root.certificate, *root.key))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[trust] in '{}', {} is not the key of {}", printable(folder, 400),
+    return Error{ErrorCode::kInvalidArgument, fmt::format("in '{}', {} is not the key of {}", printable(folder, 400),
                                                           kAuthorityKeyFile, trust::kAuthorityFile)};
   TIDELINE_TRY(std::string pem, to_pem(*root.certificate));
   return Authority(folder, std::move(root), std::move(pem));
@@ -148,12 +148,12 @@ Result<std::string> Authority::revocation_list_pem() const {
 Status Authority::check(const Grant& grant) const {
   TIDELINE_CHECK_OK(check_subject(grant.subject));
   if (grant.subject.role == trust::Role::kIssuer)
-    return Error{ErrorCode::kInvalidArgument, "[trust] only `tideline trust serve` has the role issuer"};
+    return Error{ErrorCode::kInvalidArgument, "only `tideline trust serve` has the role issuer"};
   if (grant.lifetime < Seconds(1))
-    return Error{ErrorCode::kInvalidArgument, "[trust] a certificate is valid for at least a second"};
+    return Error{ErrorCode::kInvalidArgument, "a certificate is valid for at least a second"};
   if (trust::wall_now() + grant.lifetime > end())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[trust] the certificate would outlive the authority, which expires at {}; shorten --valid",
+                 fmt::format("the certificate would outlive the authority, which expires at {}; shorten --valid",
                              trust::format_time(end()))};
   return {};
 }
@@ -166,7 +166,7 @@ Result<CertificateRecord> Authority::sign(Ledger& ledger, const Grant& grant, EV
   if (const WallTime start = trust::to_wall_time(*X509_get0_notBefore(root_.certificate.get())), now = trust::wall_now();
       now < start || now >= end())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[trust] the authority is valid from {} to {}, but its host's clock says {}",
+                 fmt::format("the authority is valid from {} to {}, but its host's clock says {}",
                              trust::format_time(start), trust::format_time(end()), trust::format_time(now))};
   validity.not_after = std::min(validity.not_after, end());
   TIDELINE_TRY(const trust::Certificate certificate, sign_certificate(root_, grant.subject, key, validity));
@@ -243,7 +243,7 @@ Result<Revoked> Authority::revoke(Ledger& ledger, Ledger::By by, const std::stri
   TIDELINE_TRY(const auto tokens, ledger.tokens());
   const auto is_of_name = [&](const TokenRecord& token) { return token.grant.subject.name == value; };
   if (records.empty() && std::ranges::none_of(tokens, is_of_name))
-    return Error{ErrorCode::kNotFound, fmt::format("[trust] '{}' has no certificate and no unused token; `tideline trust show "
+    return Error{ErrorCode::kNotFound, fmt::format("'{}' has no certificate and no unused token; `tideline trust show "
                                                    "{}` lists them. Revoke a certificate that the ledger lacks with --serial",
                                                    printable(value), printable(folder_, 400))};
   if (by == Ledger::By::kName)
@@ -261,7 +261,7 @@ Result<Revoked> Authority::revoke_serial(const std::string& text) const {
   TIDELINE_TRY(const std::string serial, parse_serial(text));
   if (serial == trust::serial_text(*X509_get0_serialNumber(&root())))
     return Error{ErrorCode::kInvalidArgument,
-                 "[trust] that is the serial number of the authority itself; to replace it, create another with `trust init`"};
+                 "that is the serial number of the authority itself; to replace it, create another with `trust init`"};
   TIDELINE_TRY(Ledger ledger, Ledger::open(folder_));
   TIDELINE_TRY(const auto records, ledger.certificates(Ledger::By::kSerial, serial));
   if (!records.empty()) return revoke(ledger, Ledger::By::kKey, records.front().key_id);
@@ -292,7 +292,7 @@ Result<CertificateRecord> Authority::redeem(const Application& application) cons
   if (token.revoked) return bad_token("was revoked");
   if ((!application.name.empty() && application.name != subject.name) || application.role.value_or(subject.role) != subject.role)
     return Error{ErrorCode::kPermissionDenied,
-                 fmt::format("[trust] the join token is for the {} '{}', not for the {} '{}'", to_string(subject.role),
+                 fmt::format("the join token is for the {} '{}', not for the {} '{}'", to_string(subject.role),
                              subject.name, to_string(application.role.value_or(subject.role)),
                              printable(application.name.empty() ? subject.name : application.name))};
   const auto proven = key_of_signing_request(application.signing_request);
@@ -328,7 +328,7 @@ Result<CertificateRecord> Authority::renew(const std::string& serial) const {
       return other;
   TIDELINE_TRY(const auto certificates, trust::parse_certificates(held.pem));
   const trust::Key key(X509_get_pubkey(certificates.front().get()));
-  if (!key) return Error{ErrorCode::kCorrupt, "[trust] a certificate in the ledger has no key: " + trust::openssl_reason()};
+  if (!key) return Error{ErrorCode::kCorrupt, "a certificate in the ledger has no key: " + trust::openssl_reason()};
   return sign(ledger, held.grant, *key);
 }
 

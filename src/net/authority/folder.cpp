@@ -29,7 +29,7 @@ constexpr std::chrono::seconds kLockWait{10};
 
 template <class Value>
 Result<Value> naming_file(Result<Value> parsed, const std::string& path) {
-  if (!parsed) return with_context(parsed.error(), fmt::format("[trust] '{}'", printable(path, 400)));
+  if (!parsed) return with_context(parsed.error(), fmt::format("'{}'", printable(path, 400)));
   return parsed;
 }
 
@@ -75,7 +75,7 @@ bool has_file(const std::string& folder, std::string_view name) {
 }
 
 Status make_private_folder(const std::string& folder) {
-  if (folder.empty()) return Error{ErrorCode::kInvalidArgument, "[trust] the folder's name is empty"};
+  if (folder.empty()) return Error{ErrorCode::kInvalidArgument, "the folder's name is empty"};
   if (std::error_code status; std::filesystem::is_directory(folder, status)) return {};
   TIDELINE_CHECK_OK(make_folders(folder));
   ::chmod(folder.c_str(), 0700);
@@ -85,7 +85,7 @@ Status make_private_folder(const std::string& folder) {
 Status make_trust_folder(const std::string& folder) {
   if (has_file(folder, kAuthorityKeyFile))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[trust] '{}' holds an authority; a certificate needs a folder of its own", printable(folder, 400))};
+                 fmt::format("'{}' holds an authority; a certificate needs a folder of its own", printable(folder, 400))};
   return make_private_folder(folder);
 }
 
@@ -95,7 +95,7 @@ Result<FolderLock> FolderLock::take(const std::string& folder) {
 
 Result<FolderLock> FolderLock::take(const std::string& folder, SteadyTime deadline, const CancelToken& cancel) {
   const auto failed = [&](ErrorCode code, const std::string& why) {
-    return Error{code, fmt::format("[trust] cannot lock '{}': {}", printable(folder, 400), why)};
+    return Error{code, fmt::format("cannot lock '{}': {}", printable(folder, 400), why)};
   };
   Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!opened) return failed(ErrorCode::kNotFound, std::generic_category().message(errno));
@@ -121,7 +121,7 @@ Result<trust::Key> read_key(const std::string& path) {
 
 Result<Address> parse_issuer(std::string_view text) {
   TIDELINE_TRY(Address address, parse_address(text));
-  if (address.port == 0) return Error{ErrorCode::kInvalidArgument, "[trust] the issuer's address needs a port other than 0"};
+  if (address.port == 0) return Error{ErrorCode::kInvalidArgument, "the issuer's address needs a port other than 0"};
   return address;
 }
 
@@ -141,7 +141,7 @@ Status write_issuer(const std::string& folder, const std::optional<Address>& iss
   std::filesystem::remove(path, status);
   if (status)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[trust] cannot remove '{}': {}", printable(path, 400), status.message())};
+                 fmt::format("cannot remove '{}': {}", printable(path, 400), status.message())};
   return {};
 }
 
@@ -158,7 +158,7 @@ Status check_holder(const std::string& folder, const std::string& name, trust::R
   if (!holder || (holder->name == name && holder->role == role)) return {};
   return Error{
       ErrorCode::kInvalidArgument,
-      fmt::format("[trust] '{}' holds the key of the {} '{}', not of the {} '{}'; choose another folder, or delete it",
+      fmt::format("'{}' holds the key of the {} '{}', not of the {} '{}'; choose another folder, or delete it",
                   printable(folder, 400), trust::to_string(holder->role), holder->name, trust::to_string(role), printable(name))};
 }
 

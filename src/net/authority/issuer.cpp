@@ -109,7 +109,7 @@ Reply Issuer::respond(const Request& request, const Connection& connection) {
   const auto for_client = [this](const Error& error) {
     if (is_denial(error.code)) return error;
     failures_.log(LogLevel::kError, error.message);
-    return Error{ErrorCode::kOverloaded, "[trust] the issuer cannot use its authority now; see the issuer's log"};
+    return Error{ErrorCode::kOverloaded, "the issuer cannot use its authority now; see the issuer's log"};
   };
   Reply reply;
   auto revoked = revocations_after(request.join ? 0 : request.revocation_number);

@@ -89,7 +89,7 @@ Result<trust::Identity> obtain(const JoinOptions& options, const Token& token, S
   const auto chain = trust::parse_certificates(reply.certificate);
   if (!roots || roots->size() != 1 || trust::fingerprint(*roots->front()) != token.authority || !chain ||
       X509_check_private_key(chain->front().get(), key.get()) != 1 || !trust::parse_revocation_lists(reply.revoked))
-    return Error{ErrorCode::kCorrupt, "[trust] the issuer's reply does not match the token and our key"};
+    return Error{ErrorCode::kCorrupt, "the issuer's reply does not match the token and our key"};
   TIDELINE_TRY(trust::Identity identity, trust::identity_of(*chain->front()));
   TIDELINE_TRY(const std::string key_pem, private_key_pem(*key));
 

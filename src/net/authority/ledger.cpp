@@ -79,7 +79,7 @@ Result<Ledger> Ledger::open(const std::string& folder) {
   const std::string path = file_in(folder, kLedgerFile);
   if (std::error_code status; std::filesystem::file_size(path, status) == 0 || status)
     return Error{ErrorCode::kNotFound,
-                 fmt::format("[trust] the ledger '{}' is missing or empty; restore it from a backup", printable(path, 400))};
+                 fmt::format("the ledger '{}' is missing or empty; restore it from a backup", printable(path, 400))};
   return create(folder, std::move(lock));
 }
 

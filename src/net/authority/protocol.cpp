@@ -94,23 +94,23 @@ std::string encode(const Reply& reply) {
 
 Result<Request> decode_request(std::string_view body) {
   auto request = request_from(body);
-  if (!request) return Error{ErrorCode::kCorrupt, "[trust] the request is malformed"};
+  if (!request) return Error{ErrorCode::kCorrupt, "the request is malformed"};
   return request;
 }
 
 Result<Reply> decode_reply(std::string_view body) {
   auto reply = reply_from(body);
-  if (!reply) return Error{ErrorCode::kCorrupt, "[trust] the reply is malformed"};
+  if (!reply) return Error{ErrorCode::kCorrupt, "the reply is malformed"};
   return reply;
 }
 
 Result<std::size_t> decode_header(std::string_view header, std::size_t bytes_max) {
   if (header.size() != kMessageHeaderBytes || !header.starts_with(kMagic))
-    return Error{ErrorCode::kCorrupt, "[trust] the peer does not speak the issuer's protocol"};
+    return Error{ErrorCode::kCorrupt, "the peer does not speak the issuer's protocol"};
   std::size_t size = 0;
   for (const char byte : header.substr(kMagic.size())) size = size << 8U | static_cast<unsigned char>(byte);
   if (size == 0 || size > bytes_max)
-    return Error{ErrorCode::kCorrupt, fmt::format("[trust] a message has 1 to {} bytes, not {}", bytes_max, size)};
+    return Error{ErrorCode::kCorrupt, fmt::format("a message has 1 to {} bytes, not {}", bytes_max, size)};
   return size;
 }
 
@@ -135,7 +135,7 @@ Result<std::unique_ptr<Connection>> connect_to_issuer(Transport& tls, const Addr
   TIDELINE_TRY(auto connection, tls.connect(issuer, deadline, &cancel));
   if (const trust::Identity* peer = connection->identity(); peer == nullptr || peer->role != trust::Role::kIssuer)
     return Error{ErrorCode::kUnauthenticated,
-                 fmt::format("[trust] {} is not an issuer; use the address of `tideline trust serve`", to_string(issuer))};
+                 fmt::format("{} is not an issuer; use the address of `tideline trust serve`", to_string(issuer))};
   return connection;
 }
 

@@ -12,7 +12,7 @@ Result<trust::Certificate> own_root(trust::Credentials& holder) {
   for (trust::Certificate& root : files.authorities)
     if (is_signed_by(*files.chain.front(), *root)) return std::move(root);
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[trust] no root in '{}' has signed its certificate", printable(holder.folder(), 400))};
+               fmt::format("no root in '{}' has signed its certificate", printable(holder.folder(), 400))};
 }
 
 Result<Request> late_renewal_request(trust::Credentials& holder, const X509& root) {
@@ -25,7 +25,7 @@ Result<Request> late_renewal_request(trust::Credentials& holder, const X509& roo
 Result<bool> apply_renewal(trust::Credentials& holder, const X509& root, const std::string& pem) {
   auto chain = trust::parse_certificates(pem);
   if (!chain || !is_signed_by(*chain->front(), root))
-    return Error{ErrorCode::kCorrupt, "[trust] the issuer sent a certificate that our authority has not signed"};
+    return Error{ErrorCode::kCorrupt, "the issuer sent a certificate that our authority has not signed"};
   return holder.renew(std::move(*chain));
 }
 

@@ -193,7 +193,7 @@ class Renewer {
   Status apply_list(const X509& root, const std::string& pem) {
     const auto lists = trust::parse_revocation_lists(pem);
     if (!lists || !is_signed_by(*lists->front(), root))
-      return Error{ErrorCode::kCorrupt, "[trust] the issuer sent a revocation list that our authority has not signed"};
+      return Error{ErrorCode::kCorrupt, "the issuer sent a revocation list that our authority has not signed"};
     TIDELINE_TRY(const std::size_t added, credentials_->add_revocations(trust::Revocations(*lists->front())));
     if (const Status stored = store_revocation_list(credentials_->folder(), root, *lists->front()); !stored && added > 0)
       log(LogLevel::kWarning, "new revocations are in force, but a restart must fetch them again: " + stored.error().message);
@@ -285,7 +285,7 @@ Result<std::shared_ptr<Renewer>> shared_renewer(const std::string& folder) {
     running[key] = renewer;
     return renewer;
   } catch (const std::system_error& error) {
-    return Error{ErrorCode::kOverloaded, fmt::format("[trust] cannot start a thread for renewals: {}", error.what())};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot start a thread for renewals: {}", error.what())};
   }
 }
 

@@ -28,7 +28,7 @@ using Extension = trust::Owned<X509_EXTENSION, X509_EXTENSION_free>;
 constexpr std::size_t kHostsMax = 16;
 
 Error openssl_failure(std::string_view action) {
-  return {ErrorCode::kInternal, fmt::format("[trust] cannot {}: {}", action, trust::openssl_reason())};
+  return {ErrorCode::kInternal, fmt::format("cannot {}: {}", action, trust::openssl_reason())};
 }
 
 // RFC 1123. A last label of digits would read as an address.
@@ -100,13 +100,13 @@ bool is_ip_address(const std::string& text) {
 
 Status check_subject(const Subject& subject) {
   if (!is_node_name(subject.name))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[trust] '{}': a name is {}", printable(subject.name), kNodeNameRule)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}': a name is {}", printable(subject.name), kNodeNameRule)};
   if (subject.hosts.size() > kHostsMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[trust] a certificate has at most {} hosts", kHostsMax)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("a certificate has at most {} hosts", kHostsMax)};
   for (const std::string& host : subject.hosts)
     if (!is_dns_name(host) && !is_ip_address(host))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[trust] host '{}' is neither a DNS name nor an IP address", printable(host))};
+                   fmt::format("host '{}' is neither a DNS name nor an IP address", printable(host))};
   return {};
 }
 
@@ -208,7 +208,7 @@ Result<std::string> make_signing_request(EVP_PKEY& key) {
 Result<trust::Key> key_of_signing_request(std::string_view pem) {
   const auto refused = [](std::string_view why) {
     ERR_clear_error();
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[trust] the certificate request {}", why)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the certificate request {}", why)};
   };
   if (pem.empty() || pem.size() > trust::kPemBytesMax) return refused("is empty or too large");
   const trust::Bio text(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));

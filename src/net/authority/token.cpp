@@ -29,7 +29,7 @@ Result<Token> read_token(const std::string& path) {
   constexpr std::uint64_t kFileBytesMax = 4096;
   TIDELINE_TRY(const std::string text, read_file(path, kFileBytesMax));
   auto token = parse_token(text);
-  if (!token) return with_context(token.error(), fmt::format("[trust] '{}'", printable(path)));
+  if (!token) return with_context(token.error(), fmt::format("'{}'", printable(path)));
   return token;
 }
 

@@ -8,13 +8,12 @@
 
 #include "core/base/error_kinds.h"
 #include "core/base/text.h"
-#include "net/wire/denials.h"
 
 namespace tideline {
 
 std::string reason_of(const Error& error) {
   std::size_t begin = 0;
-  for (const std::string_view tag : {"[streams] ", "[node] "})
+  for (const std::string_view tag : {"", ""})
     if (const std::size_t at = error.message.rfind(tag); at != std::string::npos) begin = std::max(begin, at + tag.size());
   return error.message.substr(begin);
 }

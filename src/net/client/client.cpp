@@ -45,14 +45,14 @@ Status check_outputs(const std::optional<OutputKind>& answers, const std::vector
 }  // namespace
 
 Status ClusterClient::Deployed::settle(RunAnswer& came) const {
-  if (came.ending > endings.size()) return Error{ErrorCode::kCorrupt, "[client] the result names a gate that is not in the plan"};
+  if (came.ending > endings.size()) return Error{ErrorCode::kCorrupt, "the result names a gate that is not in the plan"};
   const std::vector<TensorSpec>& expected = came.ending == 0 ? outputs : endings[came.ending - 1U];
   bool is_answer = came.outputs.size() == expected.size();
   for (std::size_t i = 0; is_answer && i < expected.size(); ++i) {
     is_answer = fits(came.outputs[i].spec, expected[i]);
     came.outputs[i].spec.name = expected[i].name;
   }
-  return is_answer ? Status() : Error{ErrorCode::kCorrupt, "[client] the result does not match the gate that produced it"};
+  return is_answer ? Status() : Error{ErrorCode::kCorrupt, "the result does not match the gate that produced it"};
 }
 
 ClusterClient::Ticket::Ticket(ClusterClient& client, std::shared_ptr<Deployed> plan, const CancelToken& cancel)
@@ -76,12 +76,12 @@ Result<std::span<std::byte>> ClusterClient::Ticket::buffer_for(std::size_t posit
     if (early != plan_->endings.end()) expected = &*early;
   }
   if (tensor.index != position || position >= expected->size() || position != answer_.outputs.size())
-    return Error{ErrorCode::kCorrupt, "[client] the result's tensors do not match the plan"};
+    return Error{ErrorCode::kCorrupt, "the result's tensors do not match the plan"};
   if (tensor.encoding != wire::Encoding::kRaw)
-    return Error{ErrorCode::kCorrupt, "[client] the result is encoded, but results must be raw"};
+    return Error{ErrorCode::kCorrupt, "the result is encoded, but results must be raw"};
   const TensorSpec found{(*expected)[position].name, tensor.dtype, tensor.shape};
   if (!fits(found, (*expected)[position]))
-    return Error{ErrorCode::kCorrupt, fmt::format("[client] the result is {}, but the plan expects {}", describe(found),
+    return Error{ErrorCode::kCorrupt, fmt::format("the result is {}, but the plan expects {}", describe(found),
                                                   describe((*expected)[position]))};
   answer_.outputs.push_back({found, Buffer(tensor.bytes)});
   return answer_.outputs.back().data.span();
@@ -93,7 +93,7 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
   {
     const MutexLock lock(mutex_);
     if (request.plan == 0 ? !deployed_ : request.plan > beside_.size())
-      return Error{ErrorCode::kInvalidArgument, "[client] no plan is deployed"};
+      return Error{ErrorCode::kInvalidArgument, "no plan is deployed"};
     const std::shared_ptr<Deployed>& asked = request.plan == 0 ? deployed_ : beside_[request.plan - 1];
     ticket = std::make_unique<Ticket>(*this, asked, request.cancel);
     ticket->answer_.plan = request.plan;
@@ -104,7 +104,7 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
   const Deployed& plan = *ticket->plan_;
   if (inputs.size() != plan.inputs.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[client] the plan takes {} inputs, {} were given", plan.inputs.size(), inputs.size())};
+                 fmt::format("the plan takes {} inputs, {} were given", plan.inputs.size(), inputs.size())};
   // Longer than that nobody waits; and the clock's arithmetic holds.
   const Nanos timeout = std::min<Nanos>(request.timeout, std::chrono::hours(24));
   // The grace lets the nodes' own word about the deadline arrive before ours.
@@ -158,7 +158,7 @@ Result<RunAnswer> ClusterClient::answer_to(Ticket& ticket) {
   const std::size_t expected =
       answer.ending == 0 ? ticket.plan_->outputs.size() : ticket.plan_->endings[answer.ending - 1U].size();
   if (answer.outputs.size() != expected || result->stages.empty())
-    return Error{ErrorCode::kCorrupt, "[client] the result is not complete"};
+    return Error{ErrorCode::kCorrupt, "the result is not complete"};
   // Nodes are believed as far as they can be right.
   const auto latency_ns = static_cast<std::uint64_t>(std::chrono::duration_cast<Nanos>(answer.latency).count());
   for (wire::StageTiming& timing : result->stages) {
@@ -186,7 +186,7 @@ Result<std::vector<Tensor>> ClusterClient::fetch(const RunAnswer& answer, const 
     const MutexLock lock(mutex_);
     plan = deployed_;
   }
-  if (!answer.receipt || !plan || !plan->keeper) return Error{ErrorCode::kInvalidArgument, "[client] no node stores this result"};
+  if (!answer.receipt || !plan || !plan->keeper) return Error{ErrorCode::kInvalidArgument, "no node stores this result"};
   TIDELINE_TRY(std::vector<Tensor> tensors, reach(*plan->keeper, patience, [&](Peer& target, const Peer::Path& via) {
                  return target.answer(answer.receipt->number, patience, via);
                }));
@@ -196,7 +196,7 @@ Result<std::vector<Tensor>> ClusterClient::fetch(const RunAnswer& answer, const 
     tensors[i].spec.name = plan->answer[i].name;
   }
   if (!is_answer)
-    return Error{ErrorCode::kCorrupt, fmt::format("[client] the result stored on node '{}' does not match the plan",
+    return Error{ErrorCode::kCorrupt, fmt::format("the result stored on node '{}' does not match the plan",
                                                   cluster_.nodes[plan->keeper->destination()].name)};
   TIDELINE_CHECK_OK(check_outputs(plan->answers, tensors));
   return tensors;

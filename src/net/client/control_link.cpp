@@ -24,7 +24,7 @@ constexpr std::chrono::seconds kControlReceiveTimeout{1};
 constexpr int kControlFramesAtOnce = 1024;
 
 Error unanswered(const Patience& patience) {
-  if (patience.cancelled()) return {ErrorCode::kCancelled, "[peer] interrupted"};
+  if (patience.cancelled()) return {ErrorCode::kCancelled, "interrupted"};
   return {ErrorCode::kDeadlineExceeded, "it did not respond before the deadline"};
 }
 
@@ -56,7 +56,7 @@ Result<std::shared_ptr<ControlLink>> ControlLink::start(std::unique_ptr<Channel>
     const MutexLock lock(link->mutex_);
     link->sessions_.insert(&first);
   }
-  const Error no_thread{ErrorCode::kOverloaded, "[peer] cannot start a heartbeat thread"};
+  const Error no_thread{ErrorCode::kOverloaded, "cannot start a heartbeat thread"};
   if (!link->threads_->pool.post(link->job_of(&ControlLink::tick))) return no_thread;
   if (!link->has_own_reader_) {
     if (!link->await_input()) return no_thread;

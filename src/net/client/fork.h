@@ -118,7 +118,7 @@ class Fork {
       if (branch.is_busy) branch.cancel.cancel();
       return Error{ErrorCode::kCancelled, "interrupted"};
     }
-    if (!branch.is_asked && !branch.is_busy) return Error{ErrorCode::kInvalidArgument, "[fork] not asked"};
+    if (!branch.is_asked && !branch.is_busy) return Error{ErrorCode::kInvalidArgument, "not asked"};
     const bool was_late = std::exchange(branch.was_missing, true);
     branch.is_asked = false;
     if (branch.why) return *branch.why;

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/refusals.h"
@@ -198,7 +197,7 @@ Status ClusterClient::install_at(std::size_t node, const std::vector<wire::Progr
 
 Status ClusterClient::install(const Deployed& deployed, const Patience& patience) {
   for (auto part = deployed.parts.rbegin(); part != deployed.parts.rend(); ++part) {
-    if (patience.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};
+    if (patience.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     Patience loaded = patience;
     loaded.deadline = std::min(patience.deadline, deadline_in(limits::kInstallTimeout));
     const auto send = [&](const Deployed::Part& sent) {
@@ -237,8 +236,8 @@ class ClusterClient::Turn {
     while (in_time && plan_->is_in_turn && !patience.cancelled())
       in_time = client_.connected_.wait_until(lock, patience.deadline);
     if (!in_time && plan_->is_in_turn && !patience.cancelled())
-      return Error{ErrorCode::kDeadlineExceeded, "[client] a node lost the plan, and it was not reinstalled before the deadline"};
-    if (plan_->is_in_turn) return Error{ErrorCode::kCancelled, "[client] interrupted"};
+      return Error{ErrorCode::kDeadlineExceeded, "a node lost the plan, and it was not reinstalled before the deadline"};
+    if (plan_->is_in_turn) return Error{ErrorCode::kCancelled, "interrupted"};
     if (installs && (plan_->retired || plan_->installs != *installs)) return false;
     is_mine_ = plan_->is_in_turn = true;
     return true;
@@ -385,7 +384,7 @@ Result<PlanParts> ClusterClient::push(const Model& model, const Chain& chain, co
   DeployReport report;
   TIDELINE_TRY(const auto ready, prepare(model, chain, plan, exits, caches, cancel, {}, shares, report, 0, staying));
   if (ready->outputs.empty())
-    return Error{ErrorCode::kUnsupported, "[client] this plan does not return its results to its source"};
+    return Error{ErrorCode::kUnsupported, "this plan does not return its results to its source"};
   PlanParts parts{
       .parts = {}, .roots = ready->roots, .outputs = ready->outputs, .endings = ready->endings, .variant = ready->variant};
   for (const Deployed::Part& part : ready->parts)
@@ -400,11 +399,11 @@ Result<std::shared_ptr<ClusterClient::Deployed>> ClusterClient::prepare(const Pl
     for (const wire::Forward::Hop& hop : part.way) {
       way.hops.push_back(node_index(cluster_, hop.node));
       if (way.hops.back() == cluster_.nodes.size())
-        return Error{ErrorCode::kInvalidArgument, "[client] the plan uses a node that is not in the cluster"};
+        return Error{ErrorCode::kInvalidArgument, "the plan uses a node that is not in the cluster"};
     }
     next->parts.push_back({std::move(way), part.program.stages});
   }
-  if (next->parts.empty()) return Error{ErrorCode::kInvalidArgument, "[client] the plan has no stages"};
+  if (next->parts.empty()) return Error{ErrorCode::kInvalidArgument, "the plan has no stages"};
   next->roots = plan.roots;
   next->inputs = next->parts.front().stages.front().inputs;
   next->answer = next->outputs = plan.outputs;

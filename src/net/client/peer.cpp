@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
 #include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -18,7 +17,6 @@
 #include "net/trust/names.h"
 #include "net/wire/cache_rule.h"
 #include "net/wire/compact_frame.h"
-#include "net/wire/denials.h"
 #include "net/wire/piece_messages.h"
 #include "net/wire/stream_changes.h"
 
@@ -34,7 +32,7 @@ bool ends_deployment(wire::FrameType type) {
   return type == wire::FrameType::kInstall || type == wire::FrameType::kInstallProgram || type == wire::FrameType::kUninstall;
 }
 
-Error interrupted() { return {ErrorCode::kCancelled, "[peer] interrupted"}; }
+Error interrupted() { return {ErrorCode::kCancelled, "interrupted"}; }
 
 // What a peer that does not know the type cannot be used for.
 std::string_view what_for(wire::FrameType type) {
@@ -56,7 +54,7 @@ Status check_node(const trust::Identity& proven, const PeerOptions& options) {
     return {};
   return Error{
       ErrorCode::kUnauthenticated,
-      fmt::format("[peer] expected the certificate of node '{}', found that of {} '{}'; check the addresses in the cluster file",
+      fmt::format("expected the certificate of node '{}', found that of {} '{}'; check the addresses in the cluster file",
                   options.peer_name, to_string(proven.role), proven.name),
       ErrorReason::kWrongCertificate};
 }
@@ -171,20 +169,20 @@ Error Peer::explain(Error error) const {
   };
   if (options_.hide_address) {
     if (error.code == ErrorCode::kDisconnected)
-      return failed(fmt::format("[peer] node '{}' is offline or cannot be reached", name_));
+      return failed(fmt::format("node '{}' is offline or cannot be reached", name_));
     if (error.code == ErrorCode::kDeadlineExceeded)
-      return failed(fmt::format("[peer] node '{}' did not respond before the deadline", name_));
+      return failed(fmt::format("node '{}' did not respond before the deadline", name_));
     // What another node has reported begins with its name and has no address.
     if (error.code == ErrorCode::kUnauthenticated && error.reason != ErrorReason::kReportedByNode) {
       static KeyedLogLimit failures;
       failures.log(name_, LogLevel::kWarning, fmt::format("next node '{}': {}", name_, error.message));
-      return failed(fmt::format("[peer] node '{}' and '{}' failed to authenticate each other; see the log of '{}'", name_,
+      return failed(fmt::format("node '{}' and '{}' failed to authenticate each other; see the log of '{}'", name_,
                                 options_.own_name, options_.own_name));
     }
     return error;
   }
   if (error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded)
-    return failed(fmt::format("[peer] node '{}' at {}: {}", name_, to_string(options_.address), error.message));
+    return failed(fmt::format("node '{}' at {}: {}", name_, to_string(options_.address), error.message));
   return error;
 }
 
@@ -209,7 +207,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   channel->connection().rely_on_heartbeats();
   if (!options_.peer_name.empty() && theirs->name != options_.peer_name)
     return Error{ErrorCode::kNotFound,
-                 fmt::format("[peer] expected node '{}' at {}, found '{}'; check the addresses in the cluster file",
+                 fmt::format("expected node '{}' at {}, found '{}'; check the addresses in the cluster file",
                              options_.peer_name, to_string(options_.address), theirs->name)};
   return channel;
 }
@@ -310,7 +308,7 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
     }
     Answer made{frame->header.type, {frame->meta.begin(), frame->meta.end()}, {}};
     if (frame->header.payload_bytes > limits::kPingPayloadBytesMax)
-      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' sent more data than requested", name_)};
+      return Error{ErrorCode::kCorrupt, fmt::format("node '{}' sent more data than requested", name_)};
     if (frame->header.payload_bytes > 0) {
       made.payload = Buffer(frame->header.payload_bytes);
       const std::span<std::byte> pieces[] = {made.payload.span()};
@@ -319,7 +317,7 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
     // An ERROR with id 0 is about the connection, and ends it.
     if (frame->header.request_id != id && made.type == wire::FrameType::kError) return made;
     if (frame->header.request_id != id)
-      return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' responded to an unknown request", name_)};
+      return Error{ErrorCode::kCorrupt, fmt::format("node '{}' responded to an unknown request", name_)};
     connection.broken = false;
     const std::lock_guard lock(mutex_);
     close_idle_at_ = ends_deployment(purpose) ? deadline_in(kDeploymentLinger) : kNoDeadline;
@@ -409,7 +407,7 @@ Result<std::vector<Tensor>> Peer::answer(std::uint64_t receipt, const Patience& 
     Buffer piece;
     TIDELINE_TRY(const auto told, ask<wire::AnswerPiece>(wire::GetAnswer{receipt, done}, {}, patience, via, &piece));
     const Error strange{ErrorCode::kCorrupt,
-                        fmt::format("[peer] node '{}' switched to a different result during the transfer", name_)};
+                        fmt::format("node '{}' switched to a different result during the transfer", name_)};
     if (told.offset != done) return strange;
     if (done == 0) {
       for (const wire::WireTensor& tensor : told.tensors) {
@@ -469,7 +467,7 @@ Result<Peer::PingReport> Peer::ping(std::uint64_t payload_bytes, std::uint64_t r
                                     const Path& via) {
   if (payload_bytes > limits::kPingPayloadBytesMax || reply_bytes > limits::kPingPayloadBytesMax)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[peer] an echo may have {} each way", format_bytes(limits::kPingPayloadBytesMax))};
+                 fmt::format("an echo may have {} each way", format_bytes(limits::kPingPayloadBytesMax))};
   const std::vector<std::byte> payload(payload_bytes);
   const std::span<const std::byte> pieces[] = {payload};
   const SteadyTime start = Clock::now();
@@ -533,7 +531,7 @@ Result<Peer::Runs> Peer::run_line(const Patience& patience, const RunLine* not_t
 
 Result<std::unique_ptr<Peer::Pending>> Peer::start(const wire::Run& run, ConstPieces payload, TensorBuffer buffer_for,
                                                    SteadyTime deadline, const CancelToken& cancel) {
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] the client cancelled the request"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request"};
   const RunLine* stale = nullptr;
   while (true) {
     TIDELINE_TRY(const Runs runs, run_line({deadline, cancel}, stale));

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
 #include "core/base/refusals.h"
 #include "core/codec/video.h"
 #include "models/model/hub_origin.h"
@@ -255,7 +254,7 @@ class ClusterClient::Preparation {
     const std::string node_key = key + client_.cluster_.nodes[at.destination()].name;
     std::shared_ptr<void> claim;
     while (!claim) {
-      if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};
+      if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       if (auto known = uploads.find(key)) {
         const auto missing = client_.reach(at, {kNoDeadline, cancel_}, [&](Peer& target, const Peer::Path& via) {
           auto reply = target.missing_segments({known->hash}, {deadline_in(client_.timeout_), cancel_}, via);

@@ -4,14 +4,14 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "net/trust/names.h"
 
 namespace tideline {
 
 Result<std::unique_ptr<PrivateLine>> PrivateLine::open(std::shared_ptr<Peer> peer, Role role, const Patience& patience) {
   const auto refusal = [name = peer->name()](std::string_view reason) {
-    return Error{ErrorCode::kUnsupported, fmt::format("[peer] node '{}' {}", name, reason)};
+    return Error{ErrorCode::kUnsupported, fmt::format("node '{}' {}", name, reason)};
   };
   if (!peer->knows(wire::kCapPrivate)) return node_too_old(peer->name(), "for private inference; update it");
   const bool is_dealer = peer->knows(wire::kCapDealer);
@@ -33,7 +33,7 @@ Result<std::string> PrivateLine::exchange(wire::FrameType type, wire::FrameType 
   std::optional<CancelToken::Watch> watch;
   if (patience.cancel != nullptr) watch.emplace(patience.cancel->source(), [this] { channel_->shutdown(); });
   const auto failure = [&](const Error& error) {
-    return patience.cancelled() ? Error{ErrorCode::kCancelled, "[peer] interrupted"} : peer_->explain(error);
+    return patience.cancelled() ? Error{ErrorCode::kCancelled, "interrupted"} : peer_->explain(error);
   };
   const std::span<const std::byte> sent[] = {std::as_bytes(std::span(payload))};
   const ConstPieces pieces = payload.empty() ? ConstPieces{} : ConstPieces(sent);
@@ -49,7 +49,7 @@ Result<std::string> PrivateLine::exchange(wire::FrameType type, wire::FrameType 
     return wire::to_error(error);
   }
   if (frame->header.type != reply_type || frame->header.request_id != last_id_ || frame->header.payload_bytes != reply_bytes)
-    return Error{ErrorCode::kCorrupt, fmt::format("[peer] node '{}' sent {} with {} bytes instead of {} with {}", peer_->name(),
+    return Error{ErrorCode::kCorrupt, fmt::format("node '{}' sent {} with {} bytes instead of {} with {}", peer_->name(),
                                                   wire::to_string(frame->header.type), frame->header.payload_bytes,
                                                   wire::to_string(reply_type), reply_bytes)};
   meta.assign(frame->meta.begin(), frame->meta.end());

@@ -120,10 +120,10 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
   Patience soon = patience;
   soon.deadline = std::min(patience.deadline, deadline_in(timeout_));
   while (slot.connecting && !patience.cancelled() && connected_.wait_until(lock, soon.deadline)) continue;
-  if (slot.connecting && patience.cancelled()) return Error{ErrorCode::kCancelled, "[client] interrupted"};
+  if (slot.connecting && patience.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   if (slot.connecting)
     return with_node(
-        {ErrorCode::kDeadlineExceeded, fmt::format("[client] node '{}' did not respond before the deadline", entry.name)},
+        {ErrorCode::kDeadlineExceeded, fmt::format("node '{}' did not respond before the deadline", entry.name)},
         entry.name);
   if (slot.peer && slot.peer->alive()) return slot.peer;
   slot.connecting = true;
@@ -145,7 +145,7 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
                            soon);
     } catch (const std::exception&) {
       report_exception("connecting to a node");
-      return Error{ErrorCode::kOverloaded, "[client] out of memory or threads"};
+      return Error{ErrorCode::kOverloaded, "out of memory or threads"};
     }
   }();
   lock.lock();
@@ -156,7 +156,7 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
     std::string cause = connected.error().message;
     // The layers below name the node and its address too.
     for (const std::string& prefix :
-         {fmt::format("[peer] node '{}' at {}: ", entry.name, address), fmt::format("[transport] connecting to {}: ", address)})
+         {fmt::format("node '{}' at {}: ", entry.name, address), fmt::format("connecting to {}: ", address)})
       if (cause.starts_with(prefix)) cause.erase(0, prefix.size());
     Error error = with_node(std::move(connected).error(), entry.name);
     if (is_denial(error.code))
@@ -254,7 +254,7 @@ Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, const B
       return with_context(with_node(sent.error(), name),
                           fmt::format("the upload to node '{}' stopped at {} of {}, where the next attempt resumes", name,
                                       format_bytes(done), format_bytes(bytes.size())));
-    if (cancel.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "[client] interrupted"};
+    if (cancel.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "interrupted"};
   }
   return Bytes{bytes.size() - missing->front().have_bytes};
 }

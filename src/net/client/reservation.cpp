@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/base/error_phrases.h"
 #include "core/base/refusals.h"
 #include "core/codec/video.h"
 #include "net/client/reach.h"

@@ -70,7 +70,7 @@ bool RunLine::read_one(SteadyTime deadline) {
     if (!done) end(done.error());
   } catch (const std::exception&) {
     report_exception("reading a response");
-    end(Error{ErrorCode::kOverloaded, "[peer] out of memory while reading a response"});
+    end(Error{ErrorCode::kOverloaded, "out of memory while reading a response"});
   }
   return true;
 }
@@ -79,7 +79,7 @@ Status RunLine::dispatch(const Frame& frame) {
   const SteadyTime arrived = Clock::now();
   const std::uint64_t id = frame.header.request_id;
   const auto strange = [&](std::string_view what) {
-    return with_node({ErrorCode::kCorrupt, fmt::format("[peer] node '{}' {}", name_, what)}, name_);
+    return with_node({ErrorCode::kCorrupt, fmt::format("node '{}' {}", name_, what)}, name_);
   };
   switch (frame.header.type) {
     case wire::FrameType::kGoodbye: return channel_->skip_payload(frame, deadline_in(kAnswerGrace));
@@ -175,7 +175,7 @@ Status RunLine::send(const std::shared_ptr<Call>& call, const wire::Run& run, Co
       serve(lock, std::min(call->deadline, deadline_in(kAnswerGrace / 5)),
             [&]() TIDELINE_REQUIRES(mutex_) { return has_room(call->bytes); });
     if (ended_) return *ended_;
-    if (call->cancel.cancelled()) return Error{ErrorCode::kCancelled, "[peer] the client cancelled the request"};
+    if (call->cancel.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request"};
     if (!has_room(call->bytes))
       return Error{ErrorCode::kDeadlineExceeded, "the node had no capacity for the request before the deadline"};
     used_ = call->began;
@@ -188,7 +188,7 @@ Status RunLine::send(const std::shared_ptr<Call>& call, const wire::Run& run, Co
     const MutexLock lock(send_mutex_);
     // Another request may have held the connection for long.
     if (call->cancel.cancelled()) {
-      sent = Error{ErrorCode::kCancelled, "[peer] the client cancelled the request"};
+      sent = Error{ErrorCode::kCancelled, "the client cancelled the request"};
     } else if (Clock::now() >= call->deadline) {
       sent = Error{ErrorCode::kDeadlineExceeded, "the deadline passed before the request was sent"};
     } else {
@@ -241,7 +241,7 @@ Result<wire::RunResult> RunLine::wait(const std::shared_ptr<Call>& call) {
       calls_.erase(call->id);
       if (!call->credited) abandoned_[call->id] = call->bytes;
       if (abandoned_.size() > limits::kAbandonedCallsMax) abandoned_.erase(abandoned_.begin());
-      call->result = call->cancel.cancelled() ? Error{ErrorCode::kCancelled, "[peer] the client cancelled the request"}
+      call->result = call->cancel.cancelled() ? Error{ErrorCode::kCancelled, "the client cancelled the request"}
                                               : Error{ErrorCode::kDeadlineExceeded, "it did not respond before the deadline"};
     }
   }

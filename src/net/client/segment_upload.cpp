@@ -51,7 +51,7 @@ class SegmentUpload {
       transfer_.await_turn(stop_);
       const std::uint64_t before = have_;
       const Status sent = send_batch();
-      if (cancel.cancelled() && !is_complete_) return Error{ErrorCode::kCancelled, "[peer] interrupted"};
+      if (cancel.cancelled() && !is_complete_) return Error{ErrorCode::kCancelled, "interrupted"};
       TIDELINE_CHECK_OK(sent);
       if (have_ > furthest) setbacks = 0;
       if (have_ <= before) ++setbacks;
@@ -68,12 +68,12 @@ class SegmentUpload {
     Bytes in_flight = 0;
     SteadyTime began{};
     SteadyTime ended{};
-    Result<wire::SegmentProgress> reply = Error{ErrorCode::kOverloaded, "[peer] out of memory or threads"};
+    Result<wire::SegmentProgress> reply = Error{ErrorCode::kOverloaded, "out of memory or threads"};
   };
 
   Error misbehaves(std::string_view how) const {
     const std::string node = via_.empty() ? peer_.name() : via_.back().node;
-    return with_node({ErrorCode::kCorrupt, fmt::format("[peer] node '{}' {}", node, how)}, node);
+    return with_node({ErrorCode::kCorrupt, fmt::format("node '{}' {}", node, how)}, node);
   }
 
   template <class Reply, class Request>

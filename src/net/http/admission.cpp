@@ -62,7 +62,7 @@ Response Admission::refusal() const {
                              settings_.security.accepts_form_key ? "the form field api_key" : "the password of any user");
   }
   if (!credential_.empty() || !form_type_.empty())
-    refusals_.log(LogLevel::kWarning, fmt::format("[http] refused a request from {}: {}", client_, message));
+    refusals_.log(LogLevel::kWarning, fmt::format("refused a request from {}: {}", client_, message));
   Response response = settings_.error_reply(is_busy_ ? 429 : 401, message);
   if (is_busy_)
     response.headers.emplace_back("Retry-After", "1");

@@ -24,7 +24,6 @@
 #include <boost/beast/http.hpp>
 
 #include "core/base/guard.h"
-#include "core/base/module_tags.h"
 #include "core/platform/thread_pool.h"
 #include "net/http/admission.h"
 #include "net/http/form.h"
@@ -323,7 +322,7 @@ class Session : public std::enable_shared_from_this<Session> {
     answer_->set(bhttp::field::date, http_date());
     answer_->set(bhttp::field::content_type, response.type);
     for (const auto& [name, value] : response.headers) answer_->set(name, value);
-    answer_->body() = response.status >= 400 ? without_tags(response.body) : std::move(response.body);
+    answer_->body() = std::move(response.body);
     answer_->keep_alive(keeps_alive);
     // Such a client waits for the connection to close unless it is told otherwise.
     if (keeps_alive && is_http10_) answer_->set(bhttp::field::connection, "keep-alive");
@@ -458,7 +457,7 @@ class BeastServer final : public Server {
       over_.wait_for(shared_.settings.drain);
       shared_.workers.finish();
       if (over_.wait_for(kFarewell) != std::future_status::ready) {
-        log(LogLevel::kWarning, "[http] closing connections whose transfers did not finish in time");
+        log(LogLevel::kWarning, "closing connections whose transfers did not finish in time");
         io_.stop();
       }
       thread_.join();
@@ -471,7 +470,7 @@ class BeastServer final : public Server {
     const auto found = tcp::resolver(io_).resolve(wanted.host, std::to_string(wanted.port), tcp::resolver::passive, failure);
     const auto error = [&] {
       return Error{failure == asio::error::address_in_use ? ErrorCode::kOverloaded : ErrorCode::kInvalidArgument,
-                   fmt::format("[http] cannot listen at {}: {}", to_string(wanted), failure.message())};
+                   fmt::format("cannot listen at {}: {}", to_string(wanted), failure.message())};
     };
     if (failure) return error();
     for (const auto& entry : found) {
@@ -495,7 +494,7 @@ class BeastServer final : public Server {
     try {
       thread_ = std::thread([this] { move_bytes(); });
     } catch (const std::system_error& thrown) {
-      return Error{ErrorCode::kOverloaded, fmt::format("[http] cannot start a listener thread: {}", thrown.what())};
+      return Error{ErrorCode::kOverloaded, fmt::format("cannot start a listener thread: {}", thrown.what())};
     }
     return {};
   }
@@ -600,7 +599,7 @@ Result<std::unique_ptr<Server>> Server::open(const ServerSettings& settings, Han
     TIDELINE_CHECK_OK(server->start());
     return std::unique_ptr<Server>(std::move(server));
   } catch (const std::exception& error) {
-    return Error{ErrorCode::kOverloaded, fmt::format("[http] cannot start the server: {}", error.what())};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot start the server: {}", error.what())};
   }
 }
 

@@ -89,7 +89,7 @@ Result<Question> question_of(const Request& request) {
   TIDELINE_TRY(const std::vector<FormPart> parts, parse_form(request.header("content-type"), request.body));
   const FormPart* const image = find_part(parts, "image");
   if (image == nullptr || image->content.empty())
-    return Error{ErrorCode::kInvalidArgument, "[http] the form has no image: send the file in the field 'image'"};
+    return Error{ErrorCode::kInvalidArgument, "the form has no image: send the file in the field 'image'"};
   Question question{.picture = std::string(image->content)};
   if (const FormPart* const field = find_part(parts, "min_confidence"); field != nullptr && !field->content.empty()) {
     // Recorders format the number in the user's locale.
@@ -97,13 +97,13 @@ Result<Question> question_of(const Request& request) {
     std::replace(text.begin(), text.end(), ',', '.');
     if (!read_number(text, question.least) || !(question.least >= 0 && question.least <= 1))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[http] min_confidence must be a number from 0 to 1, not '{}'", printable(field->content, 40))};
+                   fmt::format("min_confidence must be a number from 0 to 1, not '{}'", printable(field->content, 40))};
   }
   if (is_from_frigate(request, parts)) question.predictions_max = kFrigatePredictionsMax;
   if (const auto limit = query_value(request.query, "max_predictions"))
     if (!read_number(*limit, question.predictions_max) || question.predictions_max == 0)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[http] max_predictions must be an integer of at least 1, not '{}'", printable(*limit, 40))};
+                   fmt::format("max_predictions must be an integer of at least 1, not '{}'", printable(*limit, 40))};
   return question;
 }
 
@@ -126,7 +126,7 @@ Response answer(const VisionTask& task, const Request& request) {
                                             {"duration", duration}});
   const auto* classes = classes_of(seen->result);
   if (classes == nullptr || classes->empty())
-    return refuse(500, fmt::format("[http] task '{}' returned neither boxes nor classes", task.name));
+    return refuse(500, fmt::format("task '{}' returned neither boxes nor classes", task.name));
   return reply_with_origin(seen->origin, {{"success", true},
                                           {"label", classes->front().name()},
                                           {"confidence", classes->front().score.value_or(std::nan(""))},
@@ -167,12 +167,12 @@ std::vector<std::shared_ptr<const VisionTask>> DeepStack::tasks() const {
 }
 
 Response DeepStack::error_reply(int status, std::string_view message) {
-  return refuse(status, fmt::format("[http] {}", message));
+  return refuse(status, std::string(message));
 }
 
 Response DeepStack::handle(const Request& request) const {
   // Any web page can make a browser post a form to this address.
-  if (request.is_cross_origin()) return refuse(403, "[http] cross-origin requests are refused");
+  if (request.is_cross_origin()) return refuse(403, "cross-origin requests are refused");
   std::string_view path = request.path;
   if (path.ends_with('/')) path.remove_suffix(1);
   const auto all = tasks();
@@ -186,10 +186,10 @@ Response DeepStack::handle(const Request& request) const {
   const bool is_custom = path.starts_with(kCustom);
   if (!is_scene && !is_custom && path != "/v1/vision/detection")
     return refuse(request.path.starts_with(kVision) ? 403 : 404,
-                  "[http] unknown route; the routes are /v1/vision/detection, /v1/vision/scene, /v1/vision/custom/TASK and "
+                  "unknown route; the routes are /v1/vision/detection, /v1/vision/scene, /v1/vision/custom/TASK and "
                   "/v1/vision/custom/list");
   if (request.method != "POST") {
-    Response response = refuse(405, "[http] send the image with POST, as a form with the file 'image'");
+    Response response = refuse(405, "send the image with POST, as a form with the file 'image'");
     response.headers.emplace_back("Allow", "POST");
     return response;
   }
@@ -198,10 +198,10 @@ Response DeepStack::handle(const Request& request) const {
   });
   if (found != all.end()) return answer(**found, request);
   if (is_custom)
-    return refuse(404, fmt::format("[http] no task here is named '{}'; /v1/vision/custom/list has the names",
+    return refuse(404, fmt::format("no task here is named '{}'; /v1/vision/custom/list has the names",
                                    printable(path.substr(kCustom.size()))));
-  return refuse(403, is_scene ? "[http] no task here has an image classification model"
-                              : "[http] no task here has an object detection model");
+  return refuse(403, is_scene ? "no task here has an image classification model"
+                              : "no task here has an object detection model");
 }
 
 }  // namespace tideline::http

@@ -17,7 +17,7 @@ constexpr std::string_view kLineEnd = "\r\n";
 constexpr std::string_view kMultipart = "multipart/form-data";
 constexpr std::string_view kUrlEncoded = "application/x-www-form-urlencoded";
 
-Error bad_form(std::string message) { return {ErrorCode::kInvalidArgument, "[http] " + std::move(message)}; }
+Error bad_form(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 // What stands before a part's content: lines of "Name: value".
 Result<FormPart> read_head(std::string_view head) {

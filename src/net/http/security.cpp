@@ -22,16 +22,16 @@ std::optional<std::string> Security::exposure(std::string_view what, const Addre
 
 Result<Security> open_security(const SecurityFiles& files) {
   if (files.certificate.empty() != files.key.empty())
-    return Error{ErrorCode::kInvalidArgument, "[http] HTTPS needs both --https-certificate and --https-key"};
+    return Error{ErrorCode::kInvalidArgument, "HTTPS needs both --https-certificate and --https-key"};
   Security security;
   if (!files.api_keys.empty() || !files.logins.empty()) {
     auto authenticator = Authenticator::open(files.api_keys, files.logins);
-    if (!authenticator) return with_context(authenticator.error(), "[http] credentials");
+    if (!authenticator) return with_context(authenticator.error(), "credentials");
     security.authenticator = std::move(*authenticator);
   }
   if (!files.certificate.empty()) {
     auto certificate = ServerCertificate::open(files.certificate, files.key);
-    if (!certificate) return with_context(certificate.error(), "[http] HTTPS");
+    if (!certificate) return with_context(certificate.error(), "HTTPS");
     security.certificate = std::move(*certificate);
   }
   return security;

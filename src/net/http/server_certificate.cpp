@@ -42,7 +42,7 @@ Result<trust::TlsContext> make_server_context(const std::string& certificate_fil
   SSL_CTX_set_session_cache_mode(context.get(), SSL_SESS_CACHE_OFF);
   const bool has_expired = X509_cmp_current_time(X509_get0_notAfter(own)) < 0;
   if (has_expired || X509_cmp_current_time(X509_get0_notBefore(own)) > 0)
-    log(LogLevel::kWarning, fmt::format("[http] the certificate in {} {}: clients will refuse it", certificate_file,
+    log(LogLevel::kWarning, fmt::format("the certificate in {} {}: clients will refuse it", certificate_file,
                                         has_expired ? "has expired" : "is not valid yet by this machine's clock"));
   return context;
 }

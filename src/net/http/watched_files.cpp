@@ -26,7 +26,7 @@ Status WatchedFiles::read() {
   if (digests == digests_) return {};
   const bool is_reload = !std::exchange(digests_, std::move(digests)).empty();
   TIDELINE_CHECK_OK(load_(contents));
-  if (is_reload) log(LogLevel::kInfo, fmt::format("[http] reloaded {}", paths_.front()));
+  if (is_reload) log(LogLevel::kInfo, fmt::format("reloaded {}", paths_.front()));
   return {};
 }
 
@@ -34,7 +34,7 @@ void WatchedFiles::refresh() {
   if (std::chrono::steady_clock::now() < next_read_) return;
   const Status status = read();
   std::string error = status ? std::string() : status.error().message;
-  if (!status && error != last_error_) log(LogLevel::kWarning, fmt::format("[http] while reloading: {}", error));
+  if (!status && error != last_error_) log(LogLevel::kWarning, fmt::format("while reloading: {}", error));
   last_error_ = std::move(error);
 }
 

@@ -19,7 +19,7 @@ constexpr std::chrono::seconds kConnectTimeout{10};
 constexpr std::chrono::seconds kApiRetryAfterMax{300};
 constexpr int kUnauthorized = 401, kForbidden = 403, kTooManyRequests = 429, kServerError = 500;
 
-const Error kInterrupted{ErrorCode::kCancelled, "[kube] interrupted"};
+const Error kInterrupted{ErrorCode::kCancelled, "interrupted"};
 
 Result<Reply> perform(http_client::Client& session, const std::string& server, const Request& request, const std::string& token,
                       SteadyTime deadline, const CancelToken& cancel) {
@@ -38,7 +38,7 @@ Result<Reply> perform(http_client::Client& session, const std::string& server, c
   const auto take = [&](std::string_view bytes) -> Status {
     if (request.receive && session.is_success()) return request.receive(bytes);
     if (bytes.size() > kReplyBytesMax - body.size())
-      return Error{ErrorCode::kCorrupt, fmt::format("[kube] the API server sent a reply of over {} bytes", kReplyBytesMax)};
+      return Error{ErrorCode::kCorrupt, fmt::format("the API server sent a reply of over {} bytes", kReplyBytesMax)};
     body += bytes;
     return {};
   };
@@ -47,7 +47,7 @@ Result<Reply> perform(http_client::Client& session, const std::string& server, c
   TIDELINE_CHECK_OK(received);
   if (const http_client::Failure failure = session.failure(); failure != http_client::Failure::kNone)
     return Error{failure == http_client::Failure::kTimeout ? ErrorCode::kDeadlineExceeded : ErrorCode::kDisconnected,
-                 fmt::format("[kube] no reply from {}: {}", shown_host(server), printable(session.detail(), 300))};
+                 fmt::format("no reply from {}: {}", shown_host(server), printable(session.detail(), 300))};
   Reply reply;
   reply.status = session.status();
   reply.retry_after = std::min(session.retry_after(), kApiRetryAfterMax);
@@ -69,7 +69,7 @@ Error Reply::error() const {
                          : status >= kServerError                            ? ErrorCode::kDisconnected
                                                                              : ErrorCode::kInvalidArgument;
   return {code,
-          fmt::format("[kube] the API server replied with status {}: {}", status, printable(text_at(body, {"message"}), 600))};
+          fmt::format("the API server replied with status {}: {}", status, printable(text_at(body, {"message"}), 600))};
 }
 
 std::string query_encoded(std::string_view value) { return percent_encoded(value, "!\"#$%&'()*+,/:;<=>?@[\\]^`{|}"); }

@@ -105,7 +105,7 @@ Result<Credentials> service_account(const std::string& folder) {
   const char* const port = std::getenv("KUBERNETES_SERVICE_PORT");
   if (host == nullptr || port == nullptr)
     return Error{ErrorCode::kInvalidArgument,
-                 "[kube] this is not a pod (KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set): give --kubeconfig"};
+                 "this is not a pod (KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set): give --kubeconfig"};
   const bool is_ipv6 = std::string_view(host).find(':') != std::string_view::npos;
   const auto address = parse_address(is_ipv6 ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port));
   if (!address) return with_context(address.error(), "KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT");
@@ -143,7 +143,7 @@ Result<std::string> read_token(const FileOrData& token) {
   }
   text = std::string(trim(text));
   if ((text.empty() && !token.empty()) || std::ranges::any_of(text, [](char each) { return each <= ' ' || each > '~'; }))
-    return Error{ErrorCode::kInvalidArgument, "[kube] the token is empty, or contains characters that no token has"};
+    return Error{ErrorCode::kInvalidArgument, "the token is empty, or contains characters that no token has"};
   return text;
 }
 

@@ -78,7 +78,7 @@ void Election::set_term(std::uint64_t term) {
 void Election::run() {
   Backoff backoff(kElectionTick, period());
   for (std::chrono::milliseconds delay{0}; !stop_.wait_for(delay);) {
-    Status done = Error{ErrorCode::kOverloaded, "[kube] out of memory"};
+    Status done = Error{ErrorCode::kOverloaded, "out of memory"};
     guarded("competing for a lease", [&] { done = term() == 0 ? follow() : lead(); });
     if (done) backoff.reset();
     delay = done ? kElectionTick : std::max<std::chrono::milliseconds>(backoff.next(), std::exchange(retry_after_, {}));

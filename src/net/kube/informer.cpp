@@ -51,7 +51,7 @@ void Informer::run() {
   while (!stop_.cancelled()) {
     const bool is_listing = version_.empty();
     const SteadyTime began = std::chrono::steady_clock::now();
-    Status done = Error{ErrorCode::kOverloaded, "[kube] out of memory"};
+    Status done = Error{ErrorCode::kOverloaded, "out of memory"};
     // After an exception an event may be half applied.
     if (!guarded("watching the API server", [&] { done = step(); })) version_.clear();
     if (stop_.cancelled()) return;
@@ -86,7 +86,7 @@ Status Informer::list() {
   std::size_t pages = 0;
   do {
     if (++pages > kListPagesMax || listed.size() > kListedObjectsMax)
-      return Error{ErrorCode::kCorrupt, "[kube] the API server's list does not end"};
+      return Error{ErrorCode::kCorrupt, "the API server's list does not end"};
     const std::string next = page.next.empty() ? "" : "&continue=" + query_encoded(page.next);
     TIDELINE_TRY(Reply reply, get(fmt::format("limit={}{}", settings_.page_items, next), {}));
     // Also when the page token has expired: the pages of two versions would not be consistent.

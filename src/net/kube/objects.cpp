@@ -11,7 +11,7 @@
 namespace tideline::kube {
 namespace {
 
-Error malformed(std::string_view what) { return {ErrorCode::kCorrupt, fmt::format("[kube] the API server sent {}", what)}; }
+Error malformed(std::string_view what) { return {ErrorCode::kCorrupt, fmt::format("the API server sent {}", what)}; }
 
 // The library parses and destroys without recursion, but copies, compares and writes with it.
 void limit_depth(Json& value, int depth) {

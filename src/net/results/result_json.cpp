@@ -5,7 +5,6 @@
 
 #include <nlohmann/json.hpp>
 
-#include "core/base/module_tags.h"
 
 namespace tideline {
 namespace {
@@ -37,7 +36,7 @@ Json detection_json(const Detection& box) {
   if (!box.zones.empty()) json["zones"] = box.zones;
   if (const SecondResult* const second = box.second.get())
     json["then"] =
-        second->result ? result_json(*second->result) : Json{{"skipped", second->skipped}, {"why", without_tags(second->why)}};
+        second->result ? result_json(*second->result) : Json{{"skipped", second->skipped}, {"why", second->why}};
   return json;
 }
 

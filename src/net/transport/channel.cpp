@@ -5,7 +5,6 @@
 #include <cstring>
 
 #include "core/base/check.h"
-#include "core/base/error_phrases.h"
 #include "core/base/refusals.h"
 #include "net/transport/tls/session.h"
 #include "net/wire/compact_frame.h"
@@ -48,7 +47,7 @@ Result<Message> decode(const Frame& frame) {
     TIDELINE_TRY(const auto error, wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes));
     return wire::to_error(error);
   }
-  return Error{ErrorCode::kCorrupt, "[wire] expected " + std::string(to_string(Message::kType)) + ", got " +
+  return Error{ErrorCode::kCorrupt, "expected " + std::string(to_string(Message::kType)) + ", got " +
                                         std::string(to_string(frame.header.type))};
 }
 
@@ -67,7 +66,7 @@ Result<wire::Hello> Channel::receive_hello(SteadyTime deadline) {
     // One byte is enough for a TLS client to recognise a plain node.
     const std::span<const std::byte> reply(&tls::kPlainHello, 1);
     if (connection_->send({&reply, 1}, deadline)) connection_->finish(std::min(deadline, deadline_in(kTlsClientLeaves)));
-    return Error{ErrorCode::kCorrupt, "[wire] the peer uses TLS, and this process runs without --trust"};
+    return Error{ErrorCode::kCorrupt, "the peer uses TLS, and this process runs without --trust"};
   }
   return wire::decode_hello(bytes);
 }
@@ -85,7 +84,7 @@ Result<wire::Hello> Channel::greet(const wire::Hello& ours, SteadyTime deadline)
   }
   TIDELINE_TRY(version_, wire::agree_version(ours, theirs));
   if (theirs.role != wire::Role::kNode || theirs.kind != ours.kind || theirs.session != ours.session) {
-    return Error{ErrorCode::kCorrupt, "[wire] the reply to HELLO belongs to another connection"};
+    return Error{ErrorCode::kCorrupt, "the reply to HELLO belongs to another connection"};
   }
   agree_on_frames(ours, theirs);
   return theirs;
@@ -126,7 +125,7 @@ Status Channel::send(std::uint64_t request_id, const Message& message, ConstPiec
   head_.resize(wire::kFrameHeaderBytes);
   TIDELINE_CHECK_OK(wire::encode(message, head_));
   if (!wire::fits_payload(message, header.payload_bytes)) {
-    return Error{ErrorCode::kInvalidArgument, "[wire] the payload of " + std::string(to_string(Message::kType)) + " has " +
+    return Error{ErrorCode::kInvalidArgument, "the payload of " + std::string(to_string(Message::kType)) + " has " +
                                                   std::to_string(header.payload_bytes) +
                                                   " bytes, not what the message announces"};
   }
@@ -138,7 +137,7 @@ Status Channel::send_frame(std::uint64_t request_id, wire::FrameType type, std::
   wire::FrameHeader header{.type = type, .request_id = request_id};
   for (const auto& piece : payload) header.payload_bytes += piece.size();
   if (meta.size() > limits::kFrameMetaBytesMax || header.payload_bytes > limits::kFramePayloadBytesMax)
-    return Error{ErrorCode::kInvalidArgument, "[wire] a frame exceeds the size limits"};
+    return Error{ErrorCode::kInvalidArgument, "a frame exceeds the size limits"};
   head_.resize(wire::kFrameHeaderBytes);
   head_.insert(head_.end(), meta.begin(), meta.end());
   return send_encoded(header, payload, deadline, nullptr);
@@ -249,7 +248,7 @@ Status Channel::fill(std::size_t bytes, SteadyTime deadline) {
 
 Result<Frame> Channel::receive(SteadyTime deadline) {
   TIDELINE_CHECK(payload_left_ == 0);
-  if (corrupt_) return Error{ErrorCode::kCorrupt, "[wire] an earlier frame was damaged; the next one cannot be found"};
+  if (corrupt_) return Error{ErrorCode::kCorrupt, "an earlier frame was damaged; the next one cannot be found"};
   TIDELINE_CHECK_OK(fill(wire::kCompactPrefixBytes, deadline));
   auto frame = compact_ && wire::is_compact(buffer_.data()[begin_]) ? receive_compact(deadline) : receive_standard(deadline);
   if (frame) payload_left_ = frame->header.payload_bytes;
@@ -275,7 +274,7 @@ Result<Frame> Channel::receive_standard(SteadyTime deadline) {
   const auto rest = std::as_const(buffer_).span().subspan(begin_, head_bytes).subspan(wire::kFrameHeaderBytes);
   const auto padding = rest.subspan(header.meta_bytes);
   if (wire::crc32c(rest) != header.meta_crc32c || std::ranges::any_of(padding, [](std::byte b) { return b != std::byte{0}; })) {
-    return Error{ErrorCode::kCorrupt, "[wire] a frame's metadata has a wrong checksum"};
+    return Error{ErrorCode::kCorrupt, "a frame's metadata has a wrong checksum"};
   }
   begin_ += head_bytes;
   return Frame{header, rest.first(header.meta_bytes)};
@@ -303,7 +302,7 @@ Status Channel::receive_payload(const Frame& frame, Pieces pieces, SteadyTime de
   }
   if ((frame.header.flags & wire::kFlagPayloadChecksum) != 0 && crc32c_of(pieces) != frame.header.payload_crc32c) {
     return Error{ErrorCode::kCorrupt,
-                 "[wire] the payload of " + std::string(to_string(frame.header.type)) + " has a wrong checksum"};
+                 "the payload of " + std::string(to_string(frame.header.type)) + " has a wrong checksum"};
   }
   return {};
 }

@@ -101,7 +101,7 @@ TEST(Dial, ErrorsNameEveryAddressThatWasTried) {
   EXPECT_THAT(refused.error().message, HasSubstr("127.0.0.2:1: Connection refused"));
   // Of one address there is nothing more to say.
   const auto one = tcp::dial({at("127.0.0.1", 1)}, host, soon(), nullptr);
-  EXPECT_EQ(one.error().message, "[transport] connecting to gateway.example:7411: Connection refused");
+  EXPECT_EQ(one.error().message, "connecting to gateway.example:7411: Connection refused");
   EXPECT_EQ(tcp::dial({}, host, soon(), nullptr).error().code, ErrorCode::kNotFound);
   const CancelToken cancel;
   cancel.cancel();

@@ -97,7 +97,7 @@ Status check_successor(const Policy& before, const Policy& after, const Paths& p
 }  // namespace
 
 Result<std::shared_ptr<Credentials>> Credentials::open(const std::string& folder) {
-  if (folder.empty()) return Error{ErrorCode::kInvalidArgument, "[trust] the name of the trust folder is empty"};
+  if (folder.empty()) return Error{ErrorCode::kInvalidArgument, "the name of the trust folder is empty"};
   std::shared_ptr<Credentials> credentials(new Credentials(folder));
   TIDELINE_CHECK_OK(credentials->reload());
   return credentials;
@@ -132,7 +132,7 @@ Status Credentials::check() {
   for (const Side side : {Side::kClient, Side::kServer}) {
     if (side == Side::kClient ? role == Role::kIssuer : role != Role::kNode && role != Role::kIssuer) continue;
     if (const Verdict verdict = in_force->verify_own(side); !verdict.identity)
-      return Error{ErrorCode::kUnauthenticated, fmt::format("[trust] {}: {}", printable(folder_, 400), verdict.reason)};
+      return Error{ErrorCode::kUnauthenticated, fmt::format("{}: {}", printable(folder_, 400), verdict.reason)};
   }
   return {};
 }
@@ -149,7 +149,7 @@ Status Credentials::reload() {
   last_attempt_ = {};
   if (loaded) return {};
   if (has_changed && current()) log(LogLevel::kWarning, "keeping the previous certificates: " + loaded.error().message);
-  last_attempt_ = Error{loaded.error().code, "[trust] " + loaded.error().message};
+  last_attempt_ = Error{loaded.error().code, loaded.error().message};
   return last_attempt_;
 }
 
@@ -207,7 +207,7 @@ Result<bool> Credentials::renew(std::vector<Certificate> chain) {
   const MutexLock lock(change_mutex_);
   Policy::Files files = current()->files();
   if (chain.empty() || !has_same_holder(*files.chain.front(), *chain.front()))
-    return Error{ErrorCode::kCorrupt, "[trust] the issuer sent a certificate that does not renew ours"};
+    return Error{ErrorCode::kCorrupt, "the issuer sent a certificate that does not renew ours"};
   if (!is_renewal_of(*chain.front(), *files.chain.front())) return false;
   files.chain = std::move(chain);
   TIDELINE_TRY(auto policy, Policy::make(std::move(files)));

@@ -33,7 +33,7 @@ void Writer::message(std::string_view value, std::size_t max) {
 
 Status Writer::status() const {
   if (problem_ == nullptr) return {};
-  return Error{ErrorCode::kInvalidArgument, std::string("[wire] cannot be sent: ") + problem_};
+  return Error{ErrorCode::kInvalidArgument, std::string("cannot be sent: ") + problem_};
 }
 
 std::span<const std::byte> Reader::take(std::size_t count) {
@@ -78,8 +78,8 @@ void Reader::message(std::string& value, std::size_t max) {
 }
 
 Status Reader::status() const {
-  if (problem_ != nullptr) return Error{ErrorCode::kCorrupt, std::string("[wire] a message ") + problem_};
-  if (!left_.empty()) return Error{ErrorCode::kCorrupt, "[wire] a message has bytes left over"};
+  if (problem_ != nullptr) return Error{ErrorCode::kCorrupt, std::string("a message ") + problem_};
+  if (!left_.empty()) return Error{ErrorCode::kCorrupt, "a message has bytes left over"};
   return {};
 }
 

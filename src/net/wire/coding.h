@@ -395,7 +395,7 @@ Result<Message> decode(std::span<const std::byte> meta, std::uint64_t payload_by
   TIDELINE_CHECK_OK(reader.status());
   if (!fits_payload(message, payload_bytes)) {
     return Error{ErrorCode::kCorrupt,
-                 "[wire] " + std::string(to_string(Message::kType)) + " has a payload of another size than it announces"};
+                 std::string(to_string(Message::kType)) + " has a payload of another size than it announces"};
   }
   return message;
 }

@@ -13,7 +13,7 @@ constexpr unsigned kCompactMark = 0x80;
 constexpr std::size_t kCompactMetaAt = 1, kCompactChangedAt = 3, kCompactPayloadAt = 5;
 constexpr std::size_t kCompactIdBytes = sizeof(FrameHeader::request_id), kCompactCrcBytes = 4;
 
-Error corrupt_compact(const char* what) { return {ErrorCode::kCorrupt, std::string("[wire] a compact frame ") + what}; }
+Error corrupt_compact(const char* what) { return {ErrorCode::kCorrupt, std::string("a compact frame ") + what}; }
 
 FrameType compact_type(std::byte first) { return static_cast<FrameType>(std::to_integer<unsigned>(first) & ~kCompactMark); }
 std::size_t compact_length(const std::byte* prefix, std::size_t at) { return load_le<std::uint16_t>(prefix + at); }

@@ -26,7 +26,7 @@ constexpr std::size_t kTypeAt = 4, kFlagsAt = 6, kRequestAt = 8, kPayloadBytesAt
                       kPayloadCrcAt = 32, kHeaderCrcAt = 36;
 static_assert(kHeaderCrcAt + 4 == kFrameHeaderBytes);
 
-Error corrupt(const char* what) { return {ErrorCode::kCorrupt, std::string("[wire] ") + what}; }
+Error corrupt(const char* what) { return {ErrorCode::kCorrupt, std::string(what)}; }
 
 void put_text(std::byte* at, std::string_view text) {
   at[0] = static_cast<std::byte>(text.size());
@@ -57,7 +57,7 @@ SessionId random_session_id() {
 }
 
 Result<std::array<std::byte, kHelloBytes>> encode_hello(const Hello& hello) {
-  const auto refuse = [](const char* what) { return Error{ErrorCode::kInvalidArgument, std::string("[wire] HELLO: ") + what}; };
+  const auto refuse = [](const char* what) { return Error{ErrorCode::kInvalidArgument, std::string("HELLO: ") + what}; };
   if (!is_node_name(hello.name)) return refuse("its name is malformed");
   if (hello.version_min == 0 || hello.version_min > hello.version_max) return refuse("the range of versions is empty");
   std::array<std::byte, kHelloBytes> bytes{};
@@ -108,7 +108,7 @@ Result<Hello> decode_hello(std::span<const std::byte, kHelloBytes> bytes) {
 Result<std::uint16_t> agree_version(const Hello& ours, const Hello& theirs) {
   const std::uint16_t version = std::min(ours.version_max, theirs.version_max);
   if (version >= ours.version_min && version >= theirs.version_min) return version;
-  return Error{ErrorCode::kUnsupported, "[wire] no common protocol version: " + ours.name + " speaks " + range(ours) + ", " +
+  return Error{ErrorCode::kUnsupported, "no common protocol version: " + ours.name + " speaks " + range(ours) + ", " +
                                             theirs.name + " speaks " + range(theirs) + "; update the older one"};
 }
 

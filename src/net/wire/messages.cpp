@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
 #include "core/base/name.h"
 #include "core/base/refusals.h"
 #include "net/wire/coding.h"
@@ -463,7 +462,7 @@ Error to_error(const ErrorMessage& message) {
 Result<WireTensor> coded_tensor(std::uint16_t index, DType dtype, std::span<const std::int64_t> shape, std::uint64_t bytes) {
   TIDELINE_TRY(const Bytes raw_bytes, byte_size(dtype, shape));
   if (!fits_encoded(bytes, raw_bytes, shape.size()))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[wire] an encoded tensor has {} bytes for {}", bytes, raw_bytes)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("an encoded tensor has {} bytes for {}", bytes, raw_bytes)};
   return WireTensor{index, dtype, Encoding::kCoded, {shape.begin(), shape.end()}, bytes};
 }
 

@@ -51,10 +51,10 @@ Status ReportedStreams::restore_unchanged(const ReadStreams& request, StreamNews
   auto next = news.streams.begin();
   for (std::size_t index = 0; index < request.streams.size(); ++index) {
     auto stream = next != news.streams.end() && next->index == index ? std::move(*next++) : implied(request, index);
-    if (!stream) return Error{ErrorCode::kCorrupt, "[wire] a node omits a stream that it has never reported"};
+    if (!stream) return Error{ErrorCode::kCorrupt, "a node omits a stream that it has never reported"};
     all.push_back(std::move(*stream));
   }
-  if (next != news.streams.end()) return Error{ErrorCode::kCorrupt, "[wire] a node reports a stream that was not requested"};
+  if (next != news.streams.end()) return Error{ErrorCode::kCorrupt, "a node reports a stream that was not requested"};
   news.streams = std::move(all);
   return {};
 }

@@ -122,7 +122,7 @@ TEST_F(Accounts, ARelayedRefusalNamesItsNode) {
   TaskHost host = new_host(), other = new_host();
   ASSERT_EQ(apply(host, {split(50, 10)}), "");
   ASSERT_EQ(apply(other, {split(0, 80)}), "");
-  EXPECT_THAT(apply(host, {split(20, 50)}), testing::StartsWith("node server: [node] cannot reserve 50.0 %"));
+  EXPECT_THAT(apply(host, {split(20, 50)}), testing::StartsWith("node server: cannot reserve 50.0 %"));
   EXPECT_TRUE(has_reserved(20, 90));
 }
 

@@ -113,7 +113,7 @@ Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer, const s
   const auto failed = [&](const std::string& why) {
     std::error_code ignored;
     fs::remove_all(part, ignored);
-    return Error{ErrorCode::kOverloaded, "[node] cannot write the result to the node's result folder: " + why};
+    return Error{ErrorCode::kOverloaded, "cannot write the result to the node's result folder: " + why};
   };
   std::error_code error;
   fs::remove_all(part, error);  // of a node that was killed while it wrote
@@ -144,7 +144,7 @@ Result<wire::Receipt> KeptAnswers::keep(const wire::SessionId& session, TensorSe
                                         const std::string& owner) {
   if (!owner.empty() && answer.total_bytes() > quota_)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] a result of {} exceeds the quota of '{}', {} (--identity-results-bytes)",
+                 fmt::format("a result of {} exceeds the quota of '{}', {} (--identity-results-bytes)",
                              format_bytes(answer.total_bytes()), owner, format_bytes(quota_))};
   // In memory of its own size: what it came in may be a larger buffer on loan, or part of the engine's.
   for (std::size_t i = 0; i < answer.size(); ++i) {

@@ -19,7 +19,7 @@ using Clock = std::chrono::steady_clock;
 constexpr std::size_t kReceiptNumbers = 2;
 
 Error ill_fitting(const std::string& name) {
-  return {ErrorCode::kInvalidArgument, fmt::format("[node] the nodes' results for '{}' are incompatible", printable(name))};
+  return {ErrorCode::kInvalidArgument, fmt::format("the nodes' results for '{}' are incompatible", printable(name))};
 }
 
 // The last dimension grows; there is one row.
@@ -33,7 +33,7 @@ Status append(TensorSpec& whole, const TensorSpec& part) {
 }
 
 Error with_tag(Error error) {
-  error.message = "[node] " + error.message;
+  error.message = error.message;
   return error;
 }
 
@@ -48,7 +48,7 @@ Result<std::unique_ptr<AskedNodes>> AskedNodes::make(const wire::StageAsk& told,
   std::unique_ptr<AskedNodes> nodes(new AskedNodes(told, place));
   if (place.asked > limits::kNodeAskedMax)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] this node is already querying {} nodes at once", place.asked - told.branches.size())};
+                 fmt::format("this node is already querying {} nodes at once", place.asked - told.branches.size())};
   TIDELINE_CHECK_OK(nodes->lay_out());
   std::vector<std::string> names;
   for (const wire::StageAsk::Branch& branch : told.branches) names.push_back(branch.node);
@@ -66,7 +66,7 @@ Status AskedNodes::lay_out() {
       all += bytes;
       if (all > place_.bytes_max)
         return Error{ErrorCode::kOverloaded,
-                     fmt::format("[node] the nodes' combined results exceed the limit of {}", format_bytes(place_.bytes_max))};
+                     fmt::format("the nodes' combined results exceed the limit of {}", format_bytes(place_.bytes_max))};
       const auto known =
           std::find_if(made_.begin(), made_.end(), [&](const Made& made) { return made.spec.name == answers[a].name; });
       if (known == made_.end()) {
@@ -128,13 +128,13 @@ Result<AskedNodes::Outcome> AskedNodes::ask(TensorSet there, BufferPool& buffers
     const MutexLock lock(mutex_);
     said = fork_->join(std::move(calls), until, cancel);
   }
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[node] the client cancelled the request"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request"};
   std::vector<wire::Absent> missing;
   for (std::size_t i = 0; i < said.size(); ++i)
     if (is_asked[i] && !said[i]) missing.push_back(absent_node(told_.branches[i].node, said[i].error()));
   absent.insert(absent.end(), missing.begin(), missing.end());
   if (missing.empty() && std::count(is_asked.begin(), is_asked.end(), true) == 0)
-    return Error{ErrorCode::kInvalidArgument, "[node] the request has no input for any of its target nodes"};
+    return Error{ErrorCode::kInvalidArgument, "the request has no input for any of its target nodes"};
   if (std::none_of(said.begin(), said.end(), [](const Result<Said>& one) { return one.has_value(); }))
     return with_tag(nobody_answers(missing));
   return join(said, buffers);
@@ -157,7 +157,7 @@ Result<AskedNodes::Said> AskedNodes::call(std::size_t branch, const TensorSet& s
       return tensor.spec.dtype == spec.dtype && tensor.spec.shape == spec.shape;
     };
     if (!std::equal(said.tensors.begin(), said.tensors.end(), told.answers.begin(), told.answers.end(), is_awaited))
-      return Error{ErrorCode::kCorrupt, "[node] the result that it stored does not match the plan"};
+      return Error{ErrorCode::kCorrupt, "the result that it stored does not match the plan"};
     return said;
   }
   for (bool is_again = false;; is_again = true) {
@@ -165,7 +165,7 @@ Result<AskedNodes::Said> AskedNodes::call(std::size_t branch, const TensorSet& s
       TIDELINE_TRY(wire::InstallProgram program, wire::decode<wire::InstallProgram>(told.program, 0));
       program.epoch = place_.epoch;
       if (!peer->knows(capabilities_for(program.stages)))
-        return Error{ErrorCode::kUnsupported, "[node] it is too old for its part of the plan; update it",
+        return Error{ErrorCode::kUnsupported, "it is too old for its part of the plan; update it",
                      ErrorReason::kNodeTooOld};
       // Stages of earlier plans.
       if (place_.epoch > 0) (void)peer->uninstall(place_.epoch - 1, {until, cancel});
@@ -190,14 +190,14 @@ Result<AskedNodes::Said> AskedNodes::run(std::size_t branch, Peer& peer, const T
                                             tensor.shape == told.answers[position].shape);
     if (tensor.index != position || position != said.tensors.size() || !is_awaited || bytes > place_.bytes_max ||
         tensor.encoding != wire::Encoding::kRaw)
-      return Error{ErrorCode::kCorrupt, "[node] its result does not match the plan"};
+      return Error{ErrorCode::kCorrupt, "its result does not match the plan"};
     Buffer buffer(tensor.bytes);
     said.tensors.push_back({{"", tensor.dtype, tensor.shape}, std::move(buffer)});
     return said.tensors.back().data.span();
   };
   TIDELINE_TRY(wire::RunResult result, peer.run(run, sent.bytes, buffer_for, until, cancel, nullptr));
   if (result.ending > told_.endings || (!is_answer() && said.tensors.size() != told.answers.size()))
-    return Error{ErrorCode::kCorrupt, "[node] its result does not match the plan"};
+    return Error{ErrorCode::kCorrupt, "its result does not match the plan"};
   said.ending = result.ending;
   said.timings = std::move(result.stages);
   return said;

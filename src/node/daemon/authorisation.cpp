@@ -17,7 +17,7 @@ namespace {
 // Clients put one of these into HELLO in place of their name. They claim no identity.
 constexpr std::array<std::string_view, 2> kClientLabels{"caller", "coordinator"};
 
-Error denied(const std::string& reason) { return {ErrorCode::kPermissionDenied, "[node] " + reason}; }
+Error denied(const std::string& reason) { return {ErrorCode::kPermissionDenied, reason}; }
 
 // The table of permissions: an observer may send these messages, without a payload. All others need role caller or node.
 Result<bool> is_open_to_observers(wire::FrameType type, std::span<const std::byte> meta) {

@@ -4,7 +4,6 @@
 
 #include <filesystem>
 
-#include "net/wire/denials.h"
 #include "net/wire/piece_messages.h"
 #include "node/daemon/answers.h"
 #include "node/daemon/fleet_terms.h"

@@ -104,9 +104,9 @@ class OutgoingCall final : public Outgoing {
   }
   void dropped(const Error& error) override { drop(error, false); }
   std::optional<Error> over(SteadyTime now) const override {
-    if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "[node] the client cancelled the request"};
+    if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request"};
     if (now >= deadline_)
-      return Error{ErrorCode::kDeadlineExceeded, "[node] the deadline passed before the next node was called"};
+      return Error{ErrorCode::kDeadlineExceeded, "the deadline passed before the next node was called"};
     return std::nullopt;
   }
   std::optional<SteadyTime> held_until() override {
@@ -294,10 +294,10 @@ void CallLine::expire(SteadyTime now) {
       if (entry.request->cancel.cancelled()) {
         if (!entry.cancelled) entry.cancelled = now;
         if (now - *entry.cancelled > kCancelGrace)
-          over.emplace_back(id, Error{ErrorCode::kCancelled, "[node] the client cancelled the request"});
+          over.emplace_back(id, Error{ErrorCode::kCancelled, "the client cancelled the request"});
       } else if (now > entry.request->deadline + kDeadlineGrace) {
         over.emplace_back(id, Error{ErrorCode::kDeadlineExceeded,
-                                    fmt::format("[node] the next node '{}' did not respond before the deadline", peer_->name())});
+                                    fmt::format("the next node '{}' did not respond before the deadline", peer_->name())});
       }
     }
   }
@@ -399,7 +399,7 @@ Status CallLine::handle(const Frame& frame, bool reader) {
     case wire::FrameType::kError: break;
     default:
       return Error{ErrorCode::kCorrupt,
-                   fmt::format("[node] node '{}' responded with {}", peer_->name(), wire::to_string(frame.header.type))};
+                   fmt::format("node '{}' responded with {}", peer_->name(), wire::to_string(frame.header.type))};
   }
   peer_->has_responded();
   auto entry = take(frame.header.request_id);
@@ -449,27 +449,27 @@ Status CallLine::handle_result(const Frame& frame, Entry entry, SteadyTime arriv
   auto result = decode<wire::RunResult>(frame);
   if (!result) return give_up(result.error());
   if (result->epoch != request->epoch())
-    return give_up({ErrorCode::kCorrupt, "[node] the next node responded for a different plan"});
+    return give_up({ErrorCode::kCorrupt, "the next node responded for a different plan"});
   if (result->stages.size() + request->timings.size() >= limits::kPlanHopsMax)
-    return give_up({ErrorCode::kCorrupt, "[node] the next node reports too many stages"});
+    return give_up({ErrorCode::kCorrupt, "the next node reports too many stages"});
   if (result->ending > request->stage->early_answers())
-    return give_up({ErrorCode::kCorrupt, "[node] the next node reports a gate that is not in the plan"});
+    return give_up({ErrorCode::kCorrupt, "the next node reports a gate that is not in the plan"});
   if (!result->caches.empty() && !request->stage->hears_caches())
-    return give_up({ErrorCode::kCorrupt, "[node] the next node reports caches that are not in the plan"});
+    return give_up({ErrorCode::kCorrupt, "the next node reports caches that are not in the plan"});
   if (!result->absent.empty())
-    return give_up({ErrorCode::kCorrupt, "[node] the next node reports missing nodes that are not in the plan"});
+    return give_up({ErrorCode::kCorrupt, "the next node reports missing nodes that are not in the plan"});
   // An early answer goes home as it is.
   const std::shared_ptr<Stage> then = result->ending == 0 ? request->stage->on_answer() : nullptr;
   if (then && result->tensors.size() != then->inputs().size())
-    return give_up({ErrorCode::kCorrupt, "[node] the next node's result does not match the next stage's input"});
+    return give_up({ErrorCode::kCorrupt, "the next node's result does not match the next stage's input"});
   if (std::max(frame.header.payload_bytes, decoded_bytes(result->tensors)) > core_.options.request_bytes)
-    return give_up({ErrorCode::kOverloaded, "[node] the result exceeds --request-bytes"});
+    return give_up({ErrorCode::kOverloaded, "the result exceeds --request-bytes"});
 
   const std::shared_ptr<Upstream> upstream = request->from();
   upstream->outbox().wait_below(limits::kAnswersWaitingMax);
   TensorSet tensors;
   const auto buffer_for = [&](std::size_t position, const wire::WireTensor& tensor) -> Result<std::span<std::byte>> {
-    if (tensor.index != position) return Error{ErrorCode::kCorrupt, "[node] the result's tensors are out of order"};
+    if (tensor.index != position) return Error{ErrorCode::kCorrupt, "the result's tensors are out of order"};
     if (then) TIDELINE_CHECK_OK(then->accepts(tensor));
     auto lent = core_.buffers.take(tensor.bytes);
     tensors.add({then ? then->inputs()[position] : "", tensor.dtype, tensor.shape}, lent.bytes, std::move(lent.owner),

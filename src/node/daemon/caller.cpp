@@ -73,13 +73,13 @@ Result<CancelToken> Caller::begin(const void* connection, std::uint64_t id) {
   const auto early = std::find_if(early_cancels_.begin(), early_cancels_.end(), [&](const auto& e) { return e.id == id; });
   if (early != early_cancels_.end()) {
     early_cancels_.erase(early);
-    return Error{ErrorCode::kCancelled, "[node] the client cancelled the request before it arrived"};
+    return Error{ErrorCode::kCancelled, "the client cancelled the request before it arrived"};
   }
   if (running_.size() >= limits::kNodeRequestsPerCallerMax)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] this client has reached the limit of {} requests in flight", running_.size())};
+                 fmt::format("this client has reached the limit of {} requests in flight", running_.size())};
   if (find_running(connection, id) != running_.end())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[node] request {} of this connection is still in flight", id)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("request {} of this connection is still in flight", id)};
   return running_.emplace_back(Running{connection, id, CancelToken()}).token;
 }
 
@@ -134,7 +134,7 @@ Status Caller::install(std::uint64_t epoch, const std::map<std::uint32_t, std::s
   for (const auto& [id, stage] : stages) fresh += stages_.contains({epoch, id}) ? 0 : 1;
   if (stages_.size() + fresh > limits::kNodeStagesPerCallerMax)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] {} stages are installed already; uninstall older plans", stages_.size())};
+                 fmt::format("{} stages are installed already; uninstall older plans", stages_.size())};
   for (const auto& [id, stage] : stages) before.push_back(std::exchange(stages_[{epoch, id}], stage));
   return {};
 }
@@ -164,7 +164,7 @@ Result<std::shared_ptr<Caller>> Callers::join(const wire::Hello& hello, const Pr
       if (other->ways()->lead_to(hello.name))
         return Error{
             ErrorCode::kInvalidArgument,
-            fmt::format("[node] the route of this session leads to '{}' and back to this node: routing loop", hello.name)};
+            fmt::format("the route of this session leads to '{}' and back to this node: routing loop", hello.name)};
   const std::lock_guard lock(mutex_);
   std::weak_ptr<Caller>& known = callers_[{session, hello.role, hello.name}];
   auto caller = known.lock();

@@ -17,10 +17,10 @@ Status decode_one(const Codec& codec, BufferPool& buffers, TensorSet& tensors, s
   TIDELINE_TRY(const EncodedHead head, read_encoded_head(tensors.bytes[i]));
   if (!may_become(codec, head.used))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[node] a tensor arrived as {}, but the plan expects {}", name_of(head.used), name_of(codec))};
+                 fmt::format("a tensor arrived as {}, but the plan expects {}", name_of(head.used), name_of(codec))};
   if (head.dtype != spec.dtype || head.shape != spec.shape)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[node] a tensor was announced as {}, but its encoded form is {}",
+                 fmt::format("a tensor was announced as {}, but its encoded form is {}",
                              describe({"", spec.dtype, spec.shape}), describe({"", head.dtype, head.shape}))};
   auto lent = buffers.take(head.bytes);
   const auto scratch = scratch_for(head.used, spec, buffers);

@@ -105,7 +105,7 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
   queue::RunQueue& queue = shared_->queue;
   // The requests of later tiers are behind one of the first: they do not keep it out.
   if (queue.waiting() >= waiting_max && (queue::tier_of(demand.job.standing) > 0 || queue.waiting_in_first_tier() >= waiting_max))
-    return Error{ErrorCode::kOverloaded, fmt::format("[node] the queue is full ({} requests); send fewer at once", waiting_max)};
+    return Error{ErrorCode::kOverloaded, fmt::format("the queue is full ({} requests); send fewer at once", waiting_max)};
   const SteadyTime now = std::chrono::steady_clock::now();
   turn.ticket_ = queue.add(now, std::move(demand), waiter);
   turn.shared_ = shared_;
@@ -121,11 +121,11 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
   if (waiter.state >= kRunning && !(has_waited && cancel.cancelled())) return turn;
   if (beyond && turn.is_within_share_) beyond->share->correct(std::chrono::steady_clock::now(), -beyond->amount);
   if (cancel.cancelled())
-    return Error{ErrorCode::kCancelled, "[node] the client cancelled the request while it waited for the engine"};
+    return Error{ErrorCode::kCancelled, "the client cancelled the request while it waited for the engine"};
   if (may_drop) return dropped_frame_error();
   return Error{ErrorCode::kDeadlineExceeded,
-               waiter.state == kShed ? "[node] the engine is overloaded: the request would not finish before its timeout"
-                                     : "[node] the deadline passed while the request waited for the engine"};
+               waiter.state == kShed ? "the engine is overloaded: the request would not finish before its timeout"
+                                     : "the deadline passed while the request waited for the engine"};
 }
 
 double ComputeSlot::load() const {

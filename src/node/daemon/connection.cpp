@@ -1,5 +1,5 @@
 #include "node/daemon/connection.h"
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "net/wire/cache_rule.h"
 
 #include <algorithm>

@@ -18,7 +18,6 @@
 
 #include "core/base/log.h"
 #include "net/transport/channel.h"
-#include "net/wire/denials.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/stream_changes.h"
 #include "node/daemon/authorisation.h"
@@ -174,7 +173,7 @@ Status NodeConnection::dispatch(const Frame& frame, Handle handle) {
     log(LogLevel::kError,
         fmt::format("{} of {}: {}", wire::to_string(frame.header.type), channel_.connection().peer(), error.what()));
   }
-  return refuse(frame, Error{ErrorCode::kOverloaded, "[node] out of memory or threads; try again later or ask for less"});
+  return refuse(frame, Error{ErrorCode::kOverloaded, "out of memory or threads; try again later or ask for less"});
 }
 
 }  // namespace tideline

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "net/transport/silence.h"
@@ -88,7 +88,7 @@ Status NodeConnection::handle_control(const Frame& frame) {
       if (!ping) return refuse(frame, ping.error());
       if (frame.header.payload_bytes > 0 || ping->reply_bytes > 0)
         return refuse(frame, Error{ErrorCode::kInvalidArgument,
-                                   "[node] a CONTROL connection carries only heartbeats: send bulk data on a DATA connection"});
+                                   "a CONTROL connection carries only heartbeats: send bulk data on a DATA connection"});
       caller_->has_beaten();
       for (const auto& [session, attached] : sessions_) attached.caller->has_beaten();
       return send(id, wire::Pong{}, {}, deadline);
@@ -108,7 +108,7 @@ Status NodeConnection::handle_control(const Frame& frame) {
     case wire::FrameType::kReserve: return handle_reserve(frame);
     case wire::FrameType::kGoodbye: return channel_.skip_payload(frame, deadline);
     default:
-      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("[node] {} is not allowed on a CONTROL connection",
+      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("{} is not allowed on a CONTROL connection",
                                                                           wire::to_string(frame.header.type))});
   }
 }
@@ -134,7 +134,7 @@ Status NodeConnection::handle_reserve(const Frame& frame) {
   if (!request) return refuse(frame, request.error());
   const std::uint64_t id = frame.header.request_id;
   const Error missing{ErrorCode::kNotFound,
-                      fmt::format("[node] plan {} is not installed here; install it again", request->epoch)};
+                      fmt::format("plan {} is not installed here; install it again", request->epoch)};
   const auto session = sessions_.find(request->session);
   if (session == sessions_.end()) return refuse(id, missing);
   if (const auto claim = std::exchange(request->claim, std::nullopt))
@@ -152,9 +152,9 @@ Status NodeConnection::handle_reserve(const Frame& frame) {
 Status NodeConnection::relay_reserve(std::uint64_t id, const std::shared_ptr<Caller>& caller, wire::Reserve request) {
   std::erase_if(relayed_, [](const auto& relay) { return relay.wait_for(Nanos(0)) == std::future_status::ready; });
   if (relayed_.size() >= kRelayedPerSessionMax * sessions_.size())
-    return refuse(id, Error{ErrorCode::kOverloaded, "[node] too many reservations are being changed; try again later"});
+    return refuse(id, Error{ErrorCode::kOverloaded, "too many reservations are being changed; try again later"});
   auto peer = core_.callers.next_peer(caller->session(), request.path.front());
-  if (!peer) return refuse(id, Error{ErrorCode::kNotFound, "[node] the plan's next node is not connected; install it again"});
+  if (!peer) return refuse(id, Error{ErrorCode::kNotFound, "the plan's next node is not connected; install it again"});
   request.path.erase(request.path.begin());
   relayed_.push_back(std::async(std::launch::async, [this, id, peer = std::move(peer), request = std::move(request),
                                                      ended = caller->control_ended()]() mutable {
@@ -174,7 +174,7 @@ Status NodeConnection::attach(const wire::SessionId& session) {
   if (core_.draining) return draining_error();
   TIDELINE_TRY(auto quota, core_.connection_quota.reserve(caller_->principal()));
   if (sessions_.size() >= core_.options.connections_per_address_max || core_.sessions >= core_.options.connections_max)
-    return Error{ErrorCode::kOverloaded, "[node] this node has too many connections; try again later"};
+    return Error{ErrorCode::kOverloaded, "this node has too many connections; try again later"};
   wire::Hello hello = hello_;
   hello.session = session;
   TIDELINE_TRY(const auto caller, core_.callers.join(hello, caller_->principal()));

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
@@ -98,7 +98,7 @@ Status NodeConnection::handle_watch(const Frame& frame) {
     // A coordinator renews its claim after each response, and so learns that it is superseded.
     if (core_.terms.takeovers() != watched_takeovers_) break;
     const auto next = channel_.receive(std::min(until, deadline_in(limits::kHeartbeatPeriod)));
-    if (next) return Error{ErrorCode::kCorrupt, "[node] a frame arrived during WATCH_STATUS"};
+    if (next) return Error{ErrorCode::kCorrupt, "a frame arrived during WATCH_STATUS"};
     if (next.error().code != ErrorCode::kDeadlineExceeded) return next.error();
   }
   watched_ = std::move(now);
@@ -173,7 +173,7 @@ Status NodeConnection::handle(const Frame& frame, SteadyTime arrived, bool pipel
       return send(id, wire::Uninstalled{static_cast<std::uint32_t>(caller_->uninstall(request->epoch))}, {}, deadline);
     }
     default:
-      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("[node] a node does not accept {} on a DATA connection",
+      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("a node does not accept {} on a DATA connection",
                                                                           wire::to_string(frame.header.type))});
   }
 }
@@ -199,11 +199,11 @@ Status NodeConnection::handle_get_answer(const Frame& frame) {
   const auto answer = core_.answers->find(caller_->session(), request->number);
   if (!answer)
     return refuse(id,
-                  Error{ErrorCode::kNotFound, "[node] the stored result has expired: fetch results soon after they are stored"});
+                  Error{ErrorCode::kNotFound, "the stored result has expired: fetch results soon after they are stored"});
   auto tensors = announce(*answer);
   if (!tensors) return refuse(id, tensors.error());
   if (request->offset > answer->total_bytes())
-    return refuse(id, Error{ErrorCode::kInvalidArgument, "[node] the requested offset is past the end of the result"});
+    return refuse(id, Error{ErrorCode::kInvalidArgument, "the requested offset is past the end of the result"});
   // One run of bytes through all tensors.
   std::vector<std::span<const std::byte>> pieces;
   std::uint64_t skip = request->offset;
@@ -221,7 +221,7 @@ Status NodeConnection::handle_hire(const Frame& frame) {
   const auto request = decode<wire::HireWorkers>(frame);
   if (!request) return refuse(frame, request.error());
   const std::uint64_t id = frame.header.request_id;
-  if (hired_) return refuse(id, Error{ErrorCode::kOverloaded, "[node] this connection already has training workers"});
+  if (hired_) return refuse(id, Error{ErrorCode::kOverloaded, "this connection already has training workers"});
   auto hired = HiredWorkers::start(core_.options, *request, owner(), core_.worker_processes,
                                    [this] { return core_.stopping || channel_.connection().ended(); });
   if (!hired) return refuse(id, hired.error());
@@ -263,7 +263,7 @@ Status NodeConnection::handle_private(const Frame& frame) {
   try {
     handled = private_->handle(frame);
   } catch (const std::bad_alloc&) {
-    handled = Error{ErrorCode::kOverloaded, "[node] out of memory for private inference; try again later"};
+    handled = Error{ErrorCode::kOverloaded, "out of memory for private inference; try again later"};
   }
   return handled ? handled : refuse(private_->frame(), handled.error());
 }
@@ -355,7 +355,7 @@ Status NodeConnection::handle_forward(const Frame& frame) {
 }
 
 Status NodeConnection::check_video(const Codec& codec) const {
-  if (core_.options.video == nullptr) return Error{ErrorCode::kUnsupported, "[node] this node cannot decode camera video"};
+  if (core_.options.video == nullptr) return Error{ErrorCode::kUnsupported, "this node cannot decode camera video"};
   return core_.options.video->check(codec);
 }
 
@@ -377,7 +377,7 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
     for (const Codec& codec : {program.codec_in, program.codec_out})
       if (!is_known(codec) && !is_of_camera(codec) && !is_scaled_video(codec))
         return Error{ErrorCode::kUnsupported,
-                     fmt::format("[node] stage {} requires a codec (scheme {}, packing {}) that this node does not support",
+                     fmt::format("stage {} requires a codec (scheme {}, packing {}) that this node does not support",
                                  program.id, static_cast<int>(codec.scheme), static_cast<int>(codec.packing))};
     std::shared_ptr<LoadedSegment> segment;
     if (program.segment) {
@@ -415,7 +415,7 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
       const auto before = made.find(program.after);
       if (before == made.end() || before->second->next() == nullptr || before->second->on_answer())
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[node] stage {} waits for the response to stage {}, which calls no other node", program.id,
+                     fmt::format("stage {} waits for the response to stage {}, which calls no other node", program.id,
                                  program.after)};
       before->second->set_on_answer(stage);
     }
@@ -445,13 +445,13 @@ Status NodeConnection::receive_inputs(const Frame& frame, const wire::Run& run, 
   const auto buffer_for = [&](std::size_t position, const wire::WireTensor& tensor) -> Result<std::span<std::byte>> {
     TIDELINE_CHECK_OK(stage.accepts(tensor));
     if (tensor.index != position)
-      return Error{ErrorCode::kInvalidArgument, "[node] a request must contain each input of its stage once, in order"};
+      return Error{ErrorCode::kInvalidArgument, "a request must contain each input of its stage once, in order"};
     BufferPool::Lent lent;
     try {
       lent = core_.buffers.take(tensor.bytes);
     } catch (const std::bad_alloc&) {
       return Error{ErrorCode::kOverloaded,
-                   fmt::format("[node] out of memory for a tensor of {}; try again later or send a smaller request",
+                   fmt::format("out of memory for a tensor of {}; try again later or send a smaller request",
                                format_bytes(tensor.bytes))};
     }
     inputs.add({stage.inputs()[position], tensor.dtype, tensor.shape}, lent.bytes, std::move(lent.owner), tensor.encoding);
@@ -479,18 +479,18 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
     return {};
   };
   if (!stage)
-    return fail({ErrorCode::kNotFound, fmt::format("[node] plan {} is not installed here; install it again", run->epoch)});
+    return fail({ErrorCode::kNotFound, fmt::format("plan {} is not installed here; install it again", run->epoch)});
   if (stage->fires_on_answer())
-    return fail({ErrorCode::kInvalidArgument, fmt::format("[node] stage {} accepts responses, not requests", run->stage)});
+    return fail({ErrorCode::kInvalidArgument, fmt::format("stage {} accepts responses, not requests", run->stage)});
   if (core_.draining) return fail(draining_error());
   // Also of what it becomes once it is decoded.
   const std::uint64_t bytes = std::max(frame.header.payload_bytes, decoded_bytes(run->tensors));
   if (bytes > core_.options.request_bytes)
-    return fail({ErrorCode::kOverloaded, fmt::format("[node] a request of {} exceeds the limit of {} (--request-bytes)",
+    return fail({ErrorCode::kOverloaded, fmt::format("a request of {} exceeds the limit of {} (--request-bytes)",
                                                      format_bytes(bytes), format_bytes(core_.options.request_bytes))});
   if (run->tensors.size() != stage->inputs().size())
-    return fail({ErrorCode::kInvalidArgument, "[node] a request must contain each input of its stage once, in order"});
-  if (run->deadline_us == 0) return fail({ErrorCode::kDeadlineExceeded, "[node] the deadline has passed already"});
+    return fail({ErrorCode::kInvalidArgument, "a request must contain each input of its stage once, in order"});
+  if (run->deadline_us == 0) return fail({ErrorCode::kDeadlineExceeded, "the deadline has passed already"});
 
   TensorSet& inputs = (*request)->tensors;
   const Status received =

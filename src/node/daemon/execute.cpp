@@ -71,7 +71,7 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
     std::array<std::int64_t, 3> numbers{};
     const std::string& name = stage.inputs()[i];
     if (inputs.about[i].spec != wire::KeptInput::spec(name))
-      return Error{ErrorCode::kInvalidArgument, "[node] a request must identify retained tensors by three numbers"};
+      return Error{ErrorCode::kInvalidArgument, "a request must identify retained tensors by three numbers"};
     std::memcpy(numbers.data(), inputs.bytes[i].data(), sizeof(numbers));
     const auto number = static_cast<std::uint64_t>(numbers[0]);
     const auto place = static_cast<std::uint64_t>(numbers[1]);
@@ -80,14 +80,14 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
       const auto bytes = byte_size(inputs.about[i].spec.dtype, inputs.about[i].spec.shape);
       if (!bytes || *bytes > 0)
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[node] '{}' has a fixed size and cannot be empty", printable(name))};
+                     fmt::format("'{}' has a fixed size and cannot be empty", printable(name))};
       inputs.bytes[i] = {};
       continue;
     }
     const auto answer = core.answers->find(session, number);
     if (!answer || place >= answer->size())
       return Error{ErrorCode::kInvalidArgument,
-                   "[node] the retained tensors that the request reads have expired; restart the request"};
+                   "the retained tensors that the request reads have expired; restart the request"};
     inputs.about[i] = answer->about[place];
     inputs.about[i].spec.name = name;
     inputs.bytes[i] = answer->bytes[place];

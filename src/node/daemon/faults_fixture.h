@@ -22,7 +22,7 @@ class Gate {
     while (!open_ && !(options.cancel != nullptr && options.cancel->cancelled()))
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
     --inside_;
-    if (!open_) return Error{ErrorCode::kCancelled, "[test] cancelled"};
+    if (!open_) return Error{ErrorCode::kCancelled, "cancelled"};
     return {};
   }
   int inside() const { return inside_; }

@@ -19,7 +19,7 @@ constexpr std::uint64_t kClaimedUptimeMsMax = std::uint64_t{1} << 40U;
 }  // namespace
 
 Error stale_term(const wire::HeldTerm& held) {
-  return {ErrorCode::kOverloaded, fmt::format("[node] another coordinator leads this fleet, with term {}", held.term)};
+  return {ErrorCode::kOverloaded, fmt::format("another coordinator leads this fleet, with term {}", held.term)};
 }
 
 FleetTerms::FleetTerms(const std::string& store_folder, const std::string& node)

@@ -23,7 +23,7 @@ Status check_data_name(const std::string& data) {
   const auto kind = std::find_if(kKinds.begin(), kKinds.end(), [&](std::string_view each) { return data.starts_with(each); });
   const auto wrong = [&](std::string_view why) {
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[node] the data '{}' {}; write idx:, npy:, images: or csv: and a name in the node's folder of data",
+                 fmt::format("the data '{}' {}; write idx:, npy:, images: or csv: and a name in the node's folder of data",
                              printable(data), why)};
   };
   if (kind == kKinds.end()) return wrong("have an unknown format");
@@ -42,7 +42,7 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
   if (options.train_folder.empty())
     return Error{
         ErrorCode::kUnsupported,
-        fmt::format("[node] training is disabled on node '{}': start it with --train DIR, its data folder", options.name)};
+        fmt::format("training is disabled on node '{}': start it with --train DIR, its data folder", options.name)};
   TIDELINE_CHECK_OK(check_data_name(request.data));
   std::vector<std::string> words{options.train_program,
                                  "worker",
@@ -60,13 +60,13 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
   pass_on_log_level(words);
   if (!coordinator.empty()) {
     if (options.trust_folder.empty())
-      return Error{ErrorCode::kUnsupported, "[node] this node has no trust folder for its training workers"};
+      return Error{ErrorCode::kUnsupported, "this node has no trust folder for its training workers"};
     words.insert(words.end(), {"--trust=" + options.trust_folder, "--coordinator=" + coordinator});
   }
   if (++running > limits::kNodeWorkerProcessesMax) {
     --running;
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] {} training runs are already active on this node; wait for one to finish",
+                 fmt::format("{} training runs are already active on this node; wait for one to finish",
                              limits::kNodeWorkerProcessesMax)};
   }
   auto process = Process::start({.words = std::move(words), .pipe_output = true});
@@ -82,11 +82,11 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
       TIDELINE_TRY(const Address address, parse_address(std::string_view(*line).substr(line->rfind(' ') + 1)));
       workers->ports_.push_back(address.port);
     } else if (line.error().code != ErrorCode::kDeadlineExceeded) {
-      return Error{ErrorCode::kDisconnected, "[node] the workers exited during start-up; see this node's log"};
+      return Error{ErrorCode::kDisconnected, "the workers exited during start-up; see this node's log"};
     } else if (is_over()) {
-      return Error{ErrorCode::kCancelled, "[node] the client no longer waits for these workers"};
+      return Error{ErrorCode::kCancelled, "the client no longer waits for these workers"};
     } else if (std::chrono::steady_clock::now() >= deadline) {
-      return Error{ErrorCode::kDeadlineExceeded, "[node] timed out waiting for the workers to start"};
+      return Error{ErrorCode::kDeadlineExceeded, "timed out waiting for the workers to start"};
     }
   }
   return workers;

@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -63,11 +63,11 @@ Status check_names(const wire::MeasureModel& question) {
     const bool is_file = file.kind == Kind::kModel || file.kind == Kind::kData;
     if (is_file && (!is_inside(file.name) || (file.kind == Kind::kModel && file.name.find('/') != std::string::npos)))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[node] '{}' is not a valid file name in the model's folder", printable(file.name, 100))};
+                   fmt::format("'{}' is not a valid file name in the model's folder", printable(file.name, 100))};
   }
   std::sort(places.begin(), places.end());
   if (std::adjacent_find(places.begin(), places.end()) != places.end())
-    return Error{ErrorCode::kInvalidArgument, "[node] two files of the model have the same name"};
+    return Error{ErrorCode::kInvalidArgument, "two files of the model have the same name"};
   return {};
 }
 
@@ -188,7 +188,7 @@ Measurements::Part Measurements::part_of(const Job* job, std::uint64_t offset) c
 
 Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& question, const std::string& owner) {
   if (options_.profile_program.empty())
-    return Error{ErrorCode::kUnsupported, fmt::format("[node] node '{}' does not measure models", options_.name)};
+    return Error{ErrorCode::kUnsupported, fmt::format("node '{}' does not measure models", options_.name)};
   if (question.files.empty()) {
     Part about = part_of(nullptr, 0);
     if (question.wants_speeds && options_.uses_idle_cores) about.message.cores = static_cast<std::uint32_t>(options_.workers);
@@ -201,7 +201,7 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
     job->kept.push_back(store_.keep(file.hash));
     if (!store_.has(file.hash))
       return Error{ErrorCode::kNotFound,
-                   fmt::format("[node] file '{}' of the model is not on this node; push it again", printable(file.name, 100)),
+                   fmt::format("file '{}' of the model is not on this node; push it again", printable(file.name, 100)),
                    ErrorReason::kLostOnNode};
   }
   const std::lock_guard lock(mutex_);
@@ -223,7 +223,7 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
     if (const auto ended = std::ranges::find_if(jobs_, is_spare); ended != jobs_.end()) jobs_.erase(ended);
   if (is_full())
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] {} models are being measured here already; try again later", jobs_.size())};
+                 fmt::format("{} models are being measured here already; try again later", jobs_.size())};
   if (!works_) {
     // The last thread has nothing more to do with the mutex.
     if (thread_.joinable()) thread_.join();
@@ -240,7 +240,7 @@ Result<Measurements::Part> Measurements::part(std::uint64_t number, std::uint64_
   const auto job = std::find_if(jobs_.begin(), jobs_.end(),
                                 [&](const auto& known) { return known->number == number && known->owner == owner; });
   if (job == jobs_.end())
-    return Error{ErrorCode::kNotFound, "[node] this measurement has expired: request it again", ErrorReason::kLostOnNode};
+    return Error{ErrorCode::kNotFound, "this measurement has expired: request it again", ErrorReason::kLostOnNode};
   (*job)->asked_at = Clock::now();
   if ((*job)->failed) return *(*job)->failed;
   (*job)->is_fetched = (*job)->has_ended();
@@ -278,7 +278,7 @@ void Measurements::work() {
       try {
         return measure(*job);
       } catch (const std::exception& error) {
-        return Error{ErrorCode::kOverloaded, fmt::format("[node] the measurement failed: {}", error.what())};
+        return Error{ErrorCode::kOverloaded, fmt::format("the measurement failed: {}", error.what())};
       }
     }();
     if (!profile && profile.error().code == ErrorCode::kCancelled && !is_over(*job)) {
@@ -332,7 +332,7 @@ Result<std::string> Measurements::measure(Job& job) {
     if (room == 0)
       return Error{
           ErrorCode::kOverloaded,
-          fmt::format("[node] '{}' cannot be measured within --memory {}", printable(name, 100), format_bytes(memory_ceiling())),
+          fmt::format("'{}' cannot be measured within --memory {}", printable(name, 100), format_bytes(memory_ceiling())),
           ErrorReason::kMemoryLimit};
     const auto line = process.read_line(deadline_in(std::min(kLook, time_to_fill(room))), CancelToken());
     if (line) {
@@ -347,18 +347,18 @@ Result<std::string> Measurements::measure(Job& job) {
     }
     if (is_over(job) || is_preempted(job)) {
       process.end(kLastWord);
-      return Error{ErrorCode::kCancelled, "[node] the measurement was cancelled, or the node is shutting down"};
+      return Error{ErrorCode::kCancelled, "the measurement was cancelled, or the node is shutting down"};
     }
   }
   const ProcessEnd end = process.wait(deadline_in(kLastWord)).value_or(ProcessEnd{.signal = 9});
   if (!end.good()) {
     const std::string why = last_words(errors, folder);
     return received_error(code_of(end),
-                          fmt::format("[node] '{}' cannot be measured: {}", printable(name, 100),
+                          fmt::format("'{}' cannot be measured: {}", printable(name, 100),
                                       why.empty() ? "its process ended with " + to_string(end) : printable(why, 400)));
   }
   TIDELINE_TRY(std::string profile, read_file(folder + "/profile.json", limits::kConfigFileBytesMax));
-  if (profile.empty()) return Error{ErrorCode::kInternal, "[node] the profile is empty"};
+  if (profile.empty()) return Error{ErrorCode::kInternal, "the profile is empty"};
   log(LogLevel::kInfo, fmt::format("measured {}", printable(name, 100)));
   return profile;
 }

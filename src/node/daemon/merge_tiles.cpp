@@ -16,7 +16,7 @@ namespace {
 // A frame's tiles, and each of them repeated by several workers.
 constexpr std::size_t kListedTilesMax = 16 * limits::kAnswersKeptPerSession;
 
-Error cannot_merge(std::string_view why) { return {ErrorCode::kInvalidArgument, fmt::format("[node] {}", why)}; }
+Error cannot_merge(std::string_view why) { return {ErrorCode::kInvalidArgument, std::string(why)}; }
 
 bool is_raw_feature_map(const TensorSet& tile) {
   if (tile.size() != 1 || tile.about[0].encoding != wire::Encoding::kRaw || tile.bytes[0].empty()) return false;
@@ -41,7 +41,7 @@ Result<Tensor> merge_tiles(const TensorView& list, KeptAnswers& stored, const st
     results.push_back(std::move(result));
   }
   if (results.empty() || std::ranges::count(results, nullptr) > 0)
-    return Error{ErrorCode::kInvalidArgument, "[node] a tile to merge is no longer stored", ErrorReason::kLostTiles};
+    return Error{ErrorCode::kInvalidArgument, "a tile to merge is no longer stored", ErrorReason::kLostTiles};
   for (const auto& result : results)
     if (!is_raw_feature_map(*result) || result->about[0].spec.shape != results.front()->about[0].spec.shape)
       return cannot_merge("the tiles to merge must be feature maps of one size");

@@ -30,7 +30,7 @@ using FileProducer = std::function<Status(const SegmentStore::Receiver&)>;
 Result<hub::Reference> repository_of(const wire::FetchModel& model) {
   auto reference = hub::parse_reference(std::string(kHubPrefix) + model.repository);
   if (reference && reference->repository() == model.repository && hub::is_commit(model.commit)) return reference;
-  return Error{ErrorCode::kInvalidArgument, "[node] expected a repository as OWNER/NAME, and a commit of 40 digits"};
+  return Error{ErrorCode::kInvalidArgument, "expected a repository as OWNER/NAME, and a commit of 40 digits"};
 }
 
 Result<FileProducer> find_on_hub(const wire::FetchModel& model, const CancelToken& cancel) {
@@ -64,7 +64,7 @@ Result<FileProducer> find_in_folder(const std::string& folder, const wire::Fetch
 Error fetch_error_for_caller(const Error& error) {
   // Only the store reports this, and as it would to an upload.
   if (error.code == ErrorCode::kOverloaded) return error;
-  return {ErrorCode::kNotFound, "[node] fetching the model has failed; the node's log has the cause"};
+  return {ErrorCode::kNotFound, "fetching the model has failed; the node's log has the cause"};
 }
 
 }  // namespace
@@ -88,7 +88,7 @@ Status ModelFetcher::check_source(const std::string& source) {
 }
 
 Result<wire::FetchProgress> ModelFetcher::request(const wire::FetchModel& model, const std::string& owner) {
-  if (source_.empty()) return Error{ErrorCode::kUnsupported, "[node] it runs without --fetch-models"};
+  if (source_.empty()) return Error{ErrorCode::kUnsupported, "it runs without --fetch-models"};
   TIDELINE_CHECK_OK(repository_of(model));
   // Without the lock: it may hash the file.
   const bool is_held = store_.has_public(model.hash);
@@ -105,7 +105,7 @@ Result<wire::FetchProgress> ModelFetcher::request(const wire::FetchModel& model,
     // Another owner's quota is no reason to fail: the next request starts a fetch for this one.
     if (fetch->owner == owner) return fetch_error_for_caller(outcome->error());
   }
-  if (until - fetch->changed > kFetchStallMax) return Error{ErrorCode::kNotFound, "[node] fetching the model has stalled"};
+  if (until - fetch->changed > kFetchStallMax) return Error{ErrorCode::kNotFound, "fetching the model has stalled"};
   return wire::FetchProgress{fetch->have_bytes, false};
 }
 
@@ -117,10 +117,10 @@ Result<std::shared_ptr<ModelFetcher::Fetch>> ModelFetcher::find_or_start(const w
   for (const std::shared_ptr<Fetch>& one : fetches_)
     if (one->model == model && (one->owner == owner || !one->outcome)) return one;
   if (fetches_.size() >= kFetchesMax || std::ranges::count(fetches_, owner, &Fetch::owner) >= kFetchesPerOwnerMax)
-    return Error{ErrorCode::kOverloaded, "[node] too many fetches are running or have failed; try again later"};
+    return Error{ErrorCode::kOverloaded, "too many fetches are running or have failed; try again later"};
   fetches_.reserve(kFetchesMax);
   const auto fetch = std::make_shared<Fetch>(Fetch{model, owner});
-  if (!pool_.post([this, fetch] { run(*fetch); })) return Error{ErrorCode::kOverloaded, "[node] cannot start a thread"};
+  if (!pool_.post([this, fetch] { run(*fetch); })) return Error{ErrorCode::kOverloaded, "cannot start a thread"};
   return fetches_.emplace_back(fetch);
 }
 

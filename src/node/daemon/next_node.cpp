@@ -9,7 +9,6 @@
 #include "core/base/error_reason.h"
 #include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
-#include "net/wire/denials.h"
 #include "node/daemon/call_line.h"
 #include "node/daemon/core.h"
 #include "node/daemon/request.h"
@@ -31,7 +30,7 @@ NextNode::~NextNode() = default;
 Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
   const Error unreachable{
       ErrorCode::kDisconnected,
-      fmt::format("[node] the next node '{}' cannot be reached from here (is it running, and not behind NAT or a firewall?)",
+      fmt::format("the next node '{}' cannot be reached from here (is it running, and not behind NAT or a firewall?)",
                   options_.peer_name)};
   std::unique_lock lock(mutex_);
   if (!changed_.wait_until(lock, deadline, [&] { return !connecting_; })) return unreachable;
@@ -197,10 +196,10 @@ Result<std::shared_ptr<NextNode>> NextWays::find(const std::string& name, const 
       if (auto known = found->second.lock()) return known;
     if (next_.size() >= limits::kNodeNextPerCallerMax)
       return Error{ErrorCode::kOverloaded,
-                   fmt::format("[node] the stages of this client already lead to {} nodes; uninstall older plans",
+                   fmt::format("the stages of this client already lead to {} nodes; uninstall older plans",
                                limits::kNodeNextPerCallerMax)};
     if (next_failed_.size() >= limits::kNodeNextFailuresMax && !next_failed_.contains(key))
-      return Error{ErrorCode::kOverloaded, "[node] too many next nodes of this client are unreachable"};
+      return Error{ErrorCode::kOverloaded, "too many next nodes of this client are unreachable"};
   }
   auto made = make();
   const std::lock_guard lock(mutex_);
@@ -224,7 +223,7 @@ Status may_call(const std::vector<std::string>& allow_next, const std::string& n
   TIDELINE_TRY(const Address where, parse_address(address));
   if (may_lead_to(allow_next, where)) return {};
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[node] this node may not call '{}' at the address given (--allow-next)", name),
+               fmt::format("this node may not call '{}' at the address given (--allow-next)", name),
                ErrorReason::kNextNotAllowed};
 }
 
@@ -232,7 +231,7 @@ Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const SessionO
                                                   const std::string& name, const std::string& address) {
   if (name == core.options.name || core.callers.has_caller(session.key(), wire::Role::kNode, name))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[node] the stage leads back to '{}', which the request has already passed: routing loop", name)};
+                 fmt::format("the stage leads back to '{}', which the request has already passed: routing loop", name)};
   return ways.find(name, address, [&]() -> Result<std::shared_ptr<NextNode>> {
     TIDELINE_CHECK_OK(may_call(core.options.allow_next, name, address));
     TIDELINE_TRY(const Address where, parse_address(address));

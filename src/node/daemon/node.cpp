@@ -145,7 +145,7 @@ void NodeServer::admit(std::unique_ptr<Connection> connection) {
       silent->evicted = true;
       silent->connection.shutdown();
     } else {
-      admitted = Error{ErrorCode::kOverloaded, "[node] this node has too many connections; try again later"};
+      admitted = Error{ErrorCode::kOverloaded, "this node has too many connections; try again later"};
     }
   }
   if (!admitted) {

@@ -23,12 +23,12 @@ Status NodeCaches::authorise(const std::string& name, const Principal& principal
   if (!principal.is_authenticated()) {
     if (sharing_.members.empty() || members != sharing_.members.end()) return {};
     return Error{ErrorCode::kPermissionDenied,
-                 fmt::format("[node] '{0}' has no shared cache '{1}': start it with --shared-cache {1}", node_, name)};
+                 fmt::format("'{0}' has no shared cache '{1}': start it with --shared-cache {1}", node_, name)};
   }
   if (members != sharing_.members.end() && (members->second.contains(principal.name) || members->second.contains("*"))) return {};
   // The same whether or not the name exists.
   return Error{ErrorCode::kPermissionDenied,
-               fmt::format("[node] '{0}' may not use the shared cache '{1}': start '{2}' with --shared-cache {1}={0}",
+               fmt::format("'{0}' may not use the shared cache '{1}': start '{2}' with --shared-cache {1}={0}",
                            principal.name, name, node_)};
 }
 
@@ -57,10 +57,10 @@ Result<std::shared_ptr<void>> NodeCaches::reserve_shared(const wire::StageCache&
     }
   // Before anything is dropped: a refused cache costs the others nothing.
   if (used >= kSharedMax)
-    return Error{ErrorCode::kOverloaded, fmt::format("[node] {} does not fit: {} shared caches are in use", what, used)};
+    return Error{ErrorCode::kOverloaded, fmt::format("{} does not fit: {} shared caches are in use", what, used)};
   if (used_bytes + bytes > sharing_.bytes)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] {} needs {}, and {} of {} are in use; reduce its size, or raise --shared-cache-bytes", what,
+                 fmt::format("{} needs {}, and {} of {} are in use; reduce its size, or raise --shared-cache-bytes", what,
                              format_bytes(bytes), format_bytes(used_bytes), format_bytes(sharing_.bytes))};
   while (reserved_bytes() + bytes > sharing_.bytes || shared_.size() >= kSharedMax) drop_unused();
   return set_aside(bytes, what);

@@ -24,7 +24,7 @@ class SilentTransport final : public Transport {
  public:
   Result<std::unique_ptr<Connection>> connect(const Address&, SteadyTime deadline, const CancelToken*) override {
     waited_until = deadline;
-    return Error{ErrorCode::kDeadlineExceeded, "[test] nobody answers"};
+    return Error{ErrorCode::kDeadlineExceeded, "nobody answers"};
   }
   Result<std::unique_ptr<Listener>> listen(const Address&) override { return Error{ErrorCode::kUnsupported, "[test]"}; }
   SteadyTime waited_until = kNoDeadline;
@@ -47,7 +47,7 @@ TEST(ClusterClientTest, TheWaitForAnotherThreadsConnectionCanBeCancelled) {
     Result<std::unique_ptr<Connection>> connect(const Address&, SteadyTime, const CancelToken* cancel) override {
       entered.cancel();
       (void)cancel->wait_for(std::chrono::seconds(60));
-      return Error{ErrorCode::kDisconnected, "[test] nobody answers"};
+      return Error{ErrorCode::kDisconnected, "nobody answers"};
     }
     Result<std::unique_ptr<Listener>> listen(const Address&) override { return Error{ErrorCode::kUnsupported, "[test]"}; }
     CancelToken entered;

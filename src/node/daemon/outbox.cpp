@@ -10,7 +10,7 @@
 namespace tideline {
 namespace {
 
-const Error kGone{ErrorCode::kDisconnected, "[node] the connection was closed"};
+const Error kGone{ErrorCode::kDisconnected, "the connection was closed"};
 
 }  // namespace
 
@@ -64,7 +64,7 @@ void Outbox::post(std::unique_ptr<Outgoing> message) {
   }
   const bool closed = closed_;
   lock.unlock();
-  if (message) message->dropped(closed ? kGone : Error{ErrorCode::kOverloaded, "[node] out of memory or threads"});
+  if (message) message->dropped(closed ? kGone : Error{ErrorCode::kOverloaded, "out of memory or threads"});
 }
 
 void Outbox::run() {

@@ -33,8 +33,8 @@ class PipelineTest : public NodesTest {
       const auto late = [&] { return std::chrono::steady_clock::now() > *options.deadline; };
       while (standing_still_ && !options.cancel->cancelled() && !late()) std::this_thread::sleep_for(1ms);
       --inside_;
-      if (late()) return Error{ErrorCode::kDeadlineExceeded, "[test] too late"};
-      if (options.cancel->cancelled()) return Error{ErrorCode::kCancelled, "[test] cancelled"};
+      if (late()) return Error{ErrorCode::kDeadlineExceeded, "too late"};
+      if (options.cancel->cancelled()) return Error{ErrorCode::kCancelled, "cancelled"};
       return {};
     };
   }
@@ -295,7 +295,7 @@ class FirstNodeOnly final : public Transport {
  public:
   FirstNodeOnly(Transport& inner, std::uint16_t port) : inner_(inner), port_(port) {}
   Result<std::unique_ptr<Connection>> connect(const Address& address, SteadyTime deadline, const CancelToken* cancel) override {
-    if (address.port != port_) return Error{ErrorCode::kDisconnected, "[test] no way there"};
+    if (address.port != port_) return Error{ErrorCode::kDisconnected, "no way there"};
     return inner_.connect(address, deadline, cancel);
   }
   Result<std::unique_ptr<Listener>> listen(const Address& address) override { return inner_.listen(address); }

@@ -22,9 +22,9 @@ Result<PrivateDeals::Half> PrivateDeals::take(const Sha256& ticket, const std::s
   const MutexLock lock(mutex_);
   const auto found = entries_.find(ticket);
   if (found == entries_.end())
-    return Error{ErrorCode::kNotFound, "[node] this deal is used, expired or unknown; start a new one"};
+    return Error{ErrorCode::kNotFound, "this deal is used, expired or unknown; start a new one"};
   if (found->second.half.server != server || found->second.half.owner != owner)
-    return Error{ErrorCode::kPermissionDenied, "[node] only the server of a deal may fetch its material"};
+    return Error{ErrorCode::kPermissionDenied, "only the server of a deal may fetch its material"};
   return std::move(entries_.extract(found).mapped().half);
 }
 

@@ -40,7 +40,7 @@ Result<std::shared_ptr<const ServedModel>> PrivateModels::find(const Sha256& id)
   const std::vector<std::string> paths = folder_.empty() ? std::vector<std::string>() : weights_files_of(folder_, id);
   if (paths.empty())
     return Error{ErrorCode::kNotFound,
-                 fmt::format("[node] the weights of model {} are not installed: the weights file that was written together with "
+                 fmt::format("the weights of model {} are not installed: the weights file that was written together with "
                              "this public file must be readable in the folder of `tideline node --private-models`",
                              name)};
   const MutexLock lock(mutex_);
@@ -56,7 +56,7 @@ Result<std::shared_ptr<const ServedModel>> PrivateModels::find(const Sha256& id)
     if (served || served.error().code == ErrorCode::kOverloaded) return served;
     log(LogLevel::kWarning, fmt::format("{}: {}", path, served.error().message));
   }
-  return Error{ErrorCode::kCorrupt, fmt::format("[node] the weights file of model {} cannot be used; see the node's log", name)};
+  return Error{ErrorCode::kCorrupt, fmt::format("the weights file of model {} cannot be used; see the node's log", name)};
 }
 
 }  // namespace tideline

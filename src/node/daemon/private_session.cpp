@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/base/log.h"
 #include "models/private_model/party_memory.h"
 #include "models/twoparty/party.h"
@@ -13,7 +13,7 @@
 namespace tideline {
 namespace {
 
-Error private_misuse(const std::string& reason) { return {ErrorCode::kInvalidArgument, "[node] " + reason}; }
+Error private_misuse(const std::string& reason) { return {ErrorCode::kInvalidArgument, reason}; }
 
 // A drain waits for it.
 class RunningPrivately {
@@ -67,8 +67,8 @@ Status PrivateSession::handle(const Frame& frame) {
   const bool is_for_dealer =
       type == FrameType::kPrivateCircuit || type == FrameType::kPrivateDeal || type == FrameType::kPrivateFetch;
   if (is_for_dealer != core_.options.is_dealer)
-    return Error{ErrorCode::kUnsupported, is_for_dealer ? "[node] this node is no dealer: start it with --dealer"
-                                                        : "[node] this node is a dealer, and cannot be the server too"};
+    return Error{ErrorCode::kUnsupported, is_for_dealer ? "this node is no dealer: start it with --dealer"
+                                                        : "this node is a dealer, and cannot be the server too"};
   if (type == FrameType::kPrivateFetch) return hand_out();
   if (core_.draining) return draining_error();
   if (type == FrameType::kPrivateOpen) return open_model();
@@ -94,7 +94,7 @@ Status PrivateSession::open_model() {
     // A dealer of the device's choice could tell it the masks of the weights.
     if (open.dealer != core_.options.private_dealer)
       return Error{ErrorCode::kPermissionDenied,
-                   fmt::format("[node] this server uses its weights only with the dealer '{}' (--private-dealer), not with '{}'",
+                   fmt::format("this server uses its weights only with the dealer '{}' (--private-dealer), not with '{}'",
                                core_.options.private_dealer, open.dealer)};
     open.dealer_address = core_.options.private_dealer_address;
   }
@@ -177,7 +177,7 @@ Status PrivateSession::set_circuit() {
   if (bytes > twoparty::kCircuitBytesMax) return private_misuse("the circuit exceeds the limit of private inference");
   const std::string& device = caller_.principal().name;
   if (message.server == core_.options.name || device == core_.options.name || device == message.server)
-    return Error{ErrorCode::kPermissionDenied, "[node] device, server and dealer need three different certificates"};
+    return Error{ErrorCode::kPermissionDenied, "device, server and dealer need three different certificates"};
   auto order = std::make_unique<Order>();
   order->server = message.server;
   TIDELINE_TRY(order->memory, reserve_private(core_.options.memory, kCircuitGrowth * bytes));

@@ -23,7 +23,7 @@ Result<std::shared_ptr<void>> ConnectionQuota::reserve(const Principal& principa
   std::weak_ptr<void>& known = tokens_[principal.on_behalf_of()];
   if (static_cast<std::size_t>(known.use_count()) >= limit)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] '{}' has all its {} connections (--identity-connections{})", principal.name, limit,
+                 fmt::format("'{}' has all its {} connections (--identity-connections{})", principal.name, limit,
                              limit < connections_max_ ? "; role observer" : ""),
                  ErrorReason::kConnectionQuota};
   std::shared_ptr<void> token = known.lock();

@@ -9,7 +9,6 @@
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "net/client/stage_cache.h"
-#include "net/wire/denials.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/core.h"
 #include "node/daemon/upstream.h"
@@ -107,7 +106,7 @@ Request::~Request() {
   if (answered_) return;
   try {
     auto outgoing = std::make_unique<OutgoingAnswer>(from_, id_);
-    outgoing->error = wire::to_message({ErrorCode::kOverloaded, "[node] out of memory or threads; try again later"},
+    outgoing->error = wire::to_message({ErrorCode::kOverloaded, "out of memory or threads; try again later"},
                                        from_->core().options.name);
     outgoing->counts = true;
     from_->outbox().post(std::move(outgoing));
@@ -121,8 +120,8 @@ Request::~Request() {
 }
 
 std::optional<Error> Request::over(SteadyTime now) const {
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[node] the client cancelled the request"};
-  if (now > deadline) return Error{ErrorCode::kDeadlineExceeded, "[node] the deadline passed while the request waited here"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request"};
+  if (now > deadline) return Error{ErrorCode::kDeadlineExceeded, "the deadline passed while the request waited here"};
   return std::nullopt;
 }
 

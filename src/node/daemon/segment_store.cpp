@@ -94,7 +94,7 @@ Descriptor create(const std::string& path) {
 std::chrono::seconds age_of(const struct stat& status) { return std::chrono::seconds(::time(nullptr) - status.st_mtim.tv_sec); }
 
 Error full(int reason) {
-  return {ErrorCode::kOverloaded, fmt::format("[store] cannot add to the segment folder: {}", std::strerror(reason))};
+  return {ErrorCode::kOverloaded, fmt::format("cannot add to the segment folder: {}", std::strerror(reason))};
 }
 
 // Adds the whole file to `stream`; says how many bytes that were.
@@ -104,7 +104,7 @@ Result<std::uint64_t> hash_file(int file, Sha256Stream& stream) {
   while (true) {
     const ssize_t got = ::pread(file, chunk.data(), chunk.size(), static_cast<off_t>(offset));
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return Error{ErrorCode::kInternal, fmt::format("[store] cannot read a segment: {}", std::strerror(errno))};
+    if (got < 0) return Error{ErrorCode::kInternal, fmt::format("cannot read a segment: {}", std::strerror(errno))};
     if (got == 0) return offset;
     stream.update(std::string_view(chunk).substr(0, static_cast<std::size_t>(got)));
     offset += static_cast<std::uint64_t>(got);
@@ -251,7 +251,7 @@ Result<Bytes> SegmentStore::size(const Sha256& hash) const {
   std::error_code status;
   const auto bytes = fs::file_size(path(hash), status);
   if (!status) return static_cast<Bytes>(bytes);
-  return Error{ErrorCode::kNotFound, fmt::format("[store] segment {} is not here; push it again", hash.hex().substr(0, 12))};
+  return Error{ErrorCode::kNotFound, fmt::format("segment {} is not here; push it again", hash.hex().substr(0, 12))};
 }
 
 std::size_t SegmentStore::count() const {
@@ -264,19 +264,19 @@ std::size_t SegmentStore::count() const {
 
 Result<std::string> SegmentStore::read(const Sha256& hash) const {
   const Error missing{ErrorCode::kNotFound,
-                      fmt::format("[store] segment {} is not here; push it again", hash.hex().substr(0, 12))};
+                      fmt::format("segment {} is not here; push it again", hash.hex().substr(0, 12))};
   if (!open_regular(path(hash), O_RDONLY)) return missing;
   auto bytes = read_file(path(hash), limits::kSegmentBytesMax);
   if (!bytes) return missing;
   if (sha256(*bytes) == hash) return bytes;
   ::unlink(path(hash).c_str());
-  return Error{ErrorCode::kCorrupt, fmt::format("[store] segment {} was damaged on disk and has been deleted; push it again",
+  return Error{ErrorCode::kCorrupt, fmt::format("segment {} was damaged on disk and has been deleted; push it again",
                                                 hash.hex().substr(0, 12))};
 }
 
 Result<std::string> SegmentStore::verified_file(const Sha256& hash) const {
   if (has(hash)) return path(hash);
-  return Error{ErrorCode::kNotFound, fmt::format("[store] segment {} is not here; push it again", hash.hex().substr(0, 12))};
+  return Error{ErrorCode::kNotFound, fmt::format("segment {} is not here; push it again", hash.hex().substr(0, 12))};
 }
 
 Status SegmentStore::copy_to(const Sha256& hash, const std::string& file) const {
@@ -416,11 +416,11 @@ Status SegmentStore::make_room_in_quota(const std::string& owner, Bytes total) {
   }
   if (wanted.bytes > quota_)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[store] a segment of {} does not fit: '{}' stores {} and may store {} (--identity-store-bytes)",
+                 fmt::format("a segment of {} does not fit: '{}' stores {} and may store {} (--identity-store-bytes)",
                              format_bytes(total), owner, format_bytes(wanted.bytes - total), format_bytes(quota_))};
   if (wanted.segments > kSegmentsMax || upload_count > kUploadsMax)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[store] '{}' has reached the limit of {} segments or {} concurrent uploads; try again later", owner,
+                 fmt::format("'{}' has reached the limit of {} segments or {} concurrent uploads; try again later", owner,
                              kSegmentsMax, kUploadsMax)};
   return {};
 }
@@ -447,10 +447,10 @@ Status SegmentStore::make_room(const wire::SessionId& session, const std::string
     return Error{
         ErrorCode::kOverloaded,
         fmt::format(
-            "[store] the node holds the maximum of {} segments and none can be evicted yet: delete some in its --store folder",
+            "the node holds the maximum of {} segments and none can be evicted yet: delete some in its --store folder",
             use.segments)};
   const Error no_room{ErrorCode::kOverloaded,
-                      fmt::format("[store] a segment of {} does not fit: the folder may hold {} (--store-bytes)",
+                      fmt::format("a segment of {} does not fit: the folder may hold {} (--store-bytes)",
                                   format_bytes(total), format_bytes(bytes_max_))};
   if (total > bytes_max_ || use.bytes > bytes_max_ - total) return no_room;
   const SteadyTime now = clock_.now();
@@ -494,7 +494,7 @@ Status SegmentStore::make_room(const wire::SessionId& session, const std::string
     if (dropped) continue;
     if (!bytes_fit) return no_room;
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[store] the limit of {} concurrent uploads is reached: finish them or try again later",
+                 fmt::format("the limit of {} concurrent uploads is reached: finish them or try again later",
                              own_fit ? partials_.size() : own)};
   }
 }
@@ -515,7 +515,7 @@ Result<std::shared_ptr<SegmentStore::Partial>> SegmentStore::begin(const wire::S
   // Somebody may have deleted the folder.
   if (!partial->file && errno == ENOENT && make_folders(folder_)) partial->file = create(partial->path);
   if (!partial->file)
-    return Error{ErrorCode::kOverloaded, fmt::format("[store] cannot write to the segment folder: {}", std::strerror(errno))};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot write to the segment folder: {}", std::strerror(errno))};
   partials_.push_back(partial);
   return partial;
 }
@@ -559,7 +559,7 @@ Result<SegmentStore::Upload> SegmentStore::with_upload(const wire::SessionId& se
                                                        const Step& step) {
   if (has(hash)) return Upload{total, true};
   if (total == 0 || total > limits::kSegmentBytesMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[store] a segment of {} is outside 1 B to {}", format_bytes(total),
+    return Error{ErrorCode::kInvalidArgument, fmt::format("a segment of {} is outside 1 B to {}", format_bytes(total),
                                                           format_bytes(limits::kSegmentBytesMax))};
 
   std::shared_ptr<Partial> partial;
@@ -584,7 +584,7 @@ Result<SegmentStore::Upload> SegmentStore::with_upload(const wire::SessionId& se
       partial->owner = owner;
       partial->total = total;
     } else if (partial->total != total) {
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[store] the segment was announced as {}, but is now {}",
+      return Error{ErrorCode::kInvalidArgument, fmt::format("the segment was announced as {}, but is now {}",
                                                             format_bytes(partial->total), format_bytes(total))};
     }
     partial->touched = clock_.now();
@@ -619,7 +619,7 @@ Result<SegmentStore::Upload> SegmentStore::with_upload(const wire::SessionId& se
 Result<SegmentStore::Upload> SegmentStore::put(const wire::SessionId& session, const Sha256& hash, std::uint64_t total,
                                                std::uint64_t offset, std::span<const std::byte> piece, const std::string& owner) {
   if (total > 0 && (offset > total || piece.size() > total - offset))
-    return Error{ErrorCode::kCorrupt, "[store] a chunk extends past the end of its segment"};
+    return Error{ErrorCode::kCorrupt, "a chunk extends past the end of its segment"};
   return with_upload(session, owner, hash, total, offset == 0, [&](const std::shared_ptr<Partial>& partial) -> Result<Upload> {
     if (offset != partial->bytes) return Upload{partial->bytes, false};
     TIDELINE_CHECK_OK(append_or_evict(partial, piece));
@@ -691,7 +691,7 @@ Result<SegmentStore::Upload> SegmentStore::advance(const std::shared_ptr<Partial
       const bool is_deleted = ::fstat(partial->file.get(), &status) == 0 && status.st_nlink == 0;
       forget(partial);
       if (partial->adopted || is_deleted) return Upload{0, false};
-      return Error{ErrorCode::kCorrupt, "[store] a piece does not have the hash that was offered; the upload was dropped"};
+      return Error{ErrorCode::kCorrupt, "a piece does not have the hash that was offered; the upload was dropped"};
     }
     verified.push_back(next.entry);
   }
@@ -708,7 +708,7 @@ Result<SegmentStore::Upload> SegmentStore::finish(const std::shared_ptr<Partial>
   if (found != partial->hash && partial->adopted) {
     again = true;
   } else if (found != partial->hash) {
-    stored = Error{ErrorCode::kCorrupt, fmt::format("[store] the pushed bytes have hash {}, not {}; they were dropped",
+    stored = Error{ErrorCode::kCorrupt, fmt::format("the pushed bytes have hash {}, not {}; they were dropped",
                                                     found.hex().substr(0, 12), partial->hash.hex().substr(0, 12))};
   } else if (::fsync(partial->file.get()) != 0) {
     stored = full(errno);
@@ -719,7 +719,7 @@ Result<SegmentStore::Upload> SegmentStore::finish(const std::shared_ptr<Partial>
     if (renamed != 0 && errno == ENOENT) {
       again = true;  // the folder was deleted meanwhile
     } else if (renamed != 0) {
-      stored = Error{ErrorCode::kOverloaded, fmt::format("[store] cannot rename the finished segment: {}", std::strerror(errno))};
+      stored = Error{ErrorCode::kOverloaded, fmt::format("cannot rename the finished segment: {}", std::strerror(errno))};
     } else {
       lists_.rename(partial->path, name);
       stored = sync_folder(folder_);
@@ -748,11 +748,11 @@ Status SegmentStore::add_public(const Sha256& hash, std::uint64_t total, const s
     partial->is_fetch = true;
     partial->touched = clock_.now();
   }
-  const Error displaced{ErrorCode::kOverloaded, "[store] an upload needed the room of the fetched file"};
+  const Error displaced{ErrorCode::kOverloaded, "an upload needed the room of the fetched file"};
   const Status produced = produce([&](std::string_view bytes) -> Status {
     const std::lock_guard own(partial->mutex);
     if (partial->dropped) return displaced;
-    if (bytes.size() > total - partial->bytes) return Error{ErrorCode::kCorrupt, "[store] the file is larger than announced"};
+    if (bytes.size() > total - partial->bytes) return Error{ErrorCode::kCorrupt, "the file is larger than announced"};
     TIDELINE_CHECK_OK(append_or_evict(partial, std::as_bytes(std::span(bytes))));
     const std::lock_guard lock(mutex_);
     partial->touched = clock_.now();

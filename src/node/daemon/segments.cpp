@@ -130,7 +130,7 @@ Status LoadedSegments::open(const Sha256& hash, Bytes bytes, SteadyTime deadline
     if (session.error().code != ErrorCode::kOverloaded || memory_ceiling() == 0) return session.error();
     if (!drop_one())
       return Error{ErrorCode::kOverloaded,
-                   fmt::format("[node] loading a segment of {} would exceed --memory {}; raise it or place fewer blocks here",
+                   fmt::format("loading a segment of {} would exceed --memory {}; raise it or place fewer blocks here",
                                format_bytes(bytes), format_bytes(memory_ceiling()))};
   }
 }
@@ -188,7 +188,7 @@ Result<std::shared_ptr<void>> LoadedSegments::make_room(std::unique_lock<std::mu
     return Error{
         ErrorCode::kOverloaded,
         fmt::format(
-            "[node] the segment needs {}, but the limit for all segments is {}; raise `memory` or place fewer blocks here",
+            "the segment needs {}, but the limit for all segments is {}; raise `memory` or place fewer blocks here",
             format_bytes(bytes), format_bytes(most))};
   bool may_have_unused = true;
   while (true) {
@@ -207,14 +207,14 @@ Result<std::shared_ptr<void>> LoadedSegments::make_room(std::unique_lock<std::mu
       changed_.notify_all();
       continue;
     }
-    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "[node] cancelled"};
+    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "cancelled"};
     ++wait_for_room_;
     const std::cv_status waited = changed_.wait_until(lock, deadline);
     --wait_for_room_;
     may_have_unused = true;
     if (waited == std::cv_status::timeout)
       return Error{cancel == nullptr ? ErrorCode::kOverloaded : ErrorCode::kDeadlineExceeded,
-                   fmt::format("[node] the segment needs {}, which does not fit beside the segments in use within {}",
+                   fmt::format("the segment needs {}, which does not fit beside the segments in use within {}",
                                format_bytes(bytes), format_bytes(most))};
   }
 }
@@ -239,9 +239,9 @@ Result<std::shared_ptr<SegmentInMemory>> LoadedSegments::bring(const Sha256& has
   std::unique_lock lock(mutex_);
   // The entry may be erased by another thread while this one waits: asked for anew each time.
   while (entries_.contains(hash) && entries_[hash].loading) {
-    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "[node] cancelled"};
+    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "cancelled"};
     if (changed_.wait_until(lock, deadline) == std::cv_status::timeout)
-      return Error{ErrorCode::kDeadlineExceeded, "[node] the deadline passed while a segment was loaded"};
+      return Error{ErrorCode::kDeadlineExceeded, "the deadline passed while a segment was loaded"};
   }
   if (Entry& known = entries_[hash]; known.memory) {
     known.used = ++uses_;
@@ -283,7 +283,7 @@ Result<std::shared_ptr<void>> LoadedSegments::set_aside(Bytes bytes, std::string
   }
   const Bytes most = capacity();
   return Error{ErrorCode::kOverloaded,
-               fmt::format("[node] {} needs {}, which does not fit beside the segments in use within {}; reduce its size", what,
+               fmt::format("{} needs {}, which does not fit beside the segments in use within {}; reduce its size", what,
                            format_bytes(bytes), format_bytes(most))};
 }
 

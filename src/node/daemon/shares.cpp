@@ -180,7 +180,7 @@ Status ShareBook::Booking::change(const wire::Share& share) {
   const std::lock_guard lock(book_.mutex_);
   if (const auto others = book_.engine_.obstacle(account(), ppm, limits::kShareMax))
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[node] cannot reserve {:.1f} % of this node's engine: {:.1f} % is already "
+                 fmt::format("cannot reserve {:.1f} % of this node's engine: {:.1f} % is already "
                              "reserved; request less, or stop other tasks",
                              1e-4 * ppm, 1e-4 * *others),
                  ErrorReason::kShareRefused};
@@ -188,7 +188,7 @@ Status ShareBook::Booking::change(const wire::Share& share) {
     Link& link = book_.links_[holder_.next];
     if (const auto others = link.shares.obstacle(account(), bytes, total))
       return Error{ErrorCode::kOverloaded,
-                   fmt::format("[node] cannot reserve {:.3f} of {:.3f} Mbit/s to '{}': {:.3f} is already "
+                   fmt::format("cannot reserve {:.3f} of {:.3f} Mbit/s to '{}': {:.3f} is already "
                                "reserved; request less, or stop other tasks",
                                8e-6 * static_cast<double>(bytes), 8e-6 * total, holder_.next, 8e-6 * *others),
                    ErrorReason::kShareRefused};

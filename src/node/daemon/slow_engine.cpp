@@ -39,8 +39,8 @@ Status sleep_until(SteadyTime until, const RunOptions& options) {
   const SteadyTime end = options.deadline ? std::min(until, *options.deadline) : until;
   std::unique_lock lock(wake->mutex);
   wake->changed.wait_until(lock, end, [&] { return cancel.cancelled(); });
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[node] the client cancelled the request"};
-  if (end < until) return Error{ErrorCode::kDeadlineExceeded, "[node] the deadline passed in the engine"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request"};
+  if (end < until) return Error{ErrorCode::kDeadlineExceeded, "the deadline passed in the engine"};
   return {};
 }
 

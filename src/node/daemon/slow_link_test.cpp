@@ -12,7 +12,7 @@ class SlowToConnect final : public Transport {
   Result<std::unique_ptr<Connection>> connect(const Address& address, SteadyTime deadline, const CancelToken* cancel) override {
     const SteadyTime opens = deadline_in(delay.load());
     (cancel != nullptr ? *cancel : CancelToken()).wait_for(std::min(opens, deadline) - std::chrono::steady_clock::now());
-    if (std::chrono::steady_clock::now() < opens) return Error{ErrorCode::kDeadlineExceeded, "[test] no connection"};
+    if (std::chrono::steady_clock::now() < opens) return Error{ErrorCode::kDeadlineExceeded, "no connection"};
     return inner_.connect(address, deadline, cancel);
   }
   Result<std::unique_ptr<Listener>> listen(const Address& address) override { return inner_.listen(address); }

@@ -44,7 +44,7 @@ std::uint64_t TensorSet::total_bytes() const {
 Result<std::shared_ptr<Stage>> Stage::make(const wire::ProgramStage& program, std::shared_ptr<LoadedSegment> segment,
                                            std::shared_ptr<NextNode> next, ComputeSlot& slot, StageOptions options) {
   const auto mismatch = [&](const std::string& what) {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[node] the segment does not fit its stage: {}", printable(what))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the segment does not fit its stage: {}", printable(what))};
   };
   std::shared_ptr<Stage> stage(new Stage(program, std::move(segment), std::move(next), slot, std::move(options)));
   std::vector<std::string> made;
@@ -85,12 +85,12 @@ std::shared_ptr<Stage> Stage::make_gated(const wire::ProgramStage& program, std:
 
 Status Stage::accepts(const wire::WireTensor& tensor) const {
   if (tensor.index >= program_.inputs.size())
-    return Error{ErrorCode::kCorrupt, "[node] a request names a tensor that its stage does not have"};
+    return Error{ErrorCode::kCorrupt, "a request names a tensor that its stage does not have"};
   const auto expected =
       program_.codec_in.is_raw() || tensor.dtype == DType::kString ? wire::Encoding::kRaw : wire::Encoding::kCoded;
   if (tensor.encoding != expected)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[node] a tensor arrived {}, but the plan expects {}",
+                 fmt::format("a tensor arrived {}, but the plan expects {}",
                              tensor.encoding == wire::Encoding::kRaw ? "raw" : "encoded", name_of(program_.codec_in))};
   return {};
 }
@@ -222,7 +222,7 @@ Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Wo
       times.add(ended - started);
     else if (has_timed_out)
       ran = Error{ErrorCode::kDeadlineExceeded,
-                  "[node] the run had too little time left, and would not finish before its timeout", ErrorReason::kShed};
+                  "the run had too little time left, and would not finish before its timeout", ErrorReason::kShed};
     turn->end(ended, ran.has_value());
     claim.has_run = true;
     claim.computed += ended - started;
@@ -289,7 +289,7 @@ Result<std::vector<BatchSession::Row>> Stage::compute_batch(std::span<const Tens
                                                             SteadyTime deadline, const RunTerms& terms) {
   std::vector<BatchSession::Row> rows;
   const auto work = [&](const SegmentInMemory& segment, const RunOptions& run_options) -> Status {
-    if (!segment.batch) return Error{ErrorCode::kUnsupported, "[node] the segment was loaded again without batches"};
+    if (!segment.batch) return Error{ErrorCode::kUnsupported, "the segment was loaded again without batches"};
     TIDELINE_TRY(rows, segment.batch->run(windows, run_options));
     return {};
   };

@@ -19,7 +19,7 @@ namespace tideline {
 
 // The answer to a question for one of its cameras.
 inline Error reads_no_cameras(const std::string& camera) {
-  return {ErrorCode::kUnsupported, "[node] it reads no cameras: name '" + camera +
+  return {ErrorCode::kUnsupported, "it reads no cameras: name '" + camera +
                                        "' in a file on that node and start it there with `tideline node --cameras FILE`"};
 }
 

@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "core/base/guard.h"
-#include "net/wire/denials.h"
 #include "node/daemon/core.h"
 
 namespace tideline {
@@ -54,7 +53,7 @@ Result<CancelToken> Upstream::begin(std::uint64_t id, std::uint64_t bytes, Stead
     const MutexLock lock(mutex_);
     if (flow_ && !out_.empty() && (out_.size() >= credit_requests_ || bytes > wire::kCreditBytes - out_bytes_))
       return Error{ErrorCode::kOverloaded,
-                   fmt::format("[node] {} requests of {} are already in flight, which uses all flow-control credit", out_.size(),
+                   fmt::format("{} requests of {} are already in flight, which uses all flow-control credit", out_.size(),
                                format_bytes(out_bytes_))};
     TIDELINE_TRY(token, caller_->begin(this, id));
     latest_deadline_ = std::max(latest_deadline_.load(), deadline);
@@ -220,7 +219,7 @@ void Upstream::post(std::unique_ptr<Request> request, bool answered, bool may_ru
   }
   if (closed_) {
     lock.unlock();
-    return Request::fail(std::move(request), Error{ErrorCode::kDisconnected, "[node] the client has disconnected"});
+    return Request::fail(std::move(request), Error{ErrorCode::kDisconnected, "the client has disconnected"});
   }
   run_in_turn(std::move(request));
 }
@@ -305,7 +304,7 @@ void Upstream::close() {
     video_.reset();
   }
   for (Waiting& waiting : left)
-    Request::fail(std::move(waiting.request), Error{ErrorCode::kDisconnected, "[node] the client has disconnected"});
+    Request::fail(std::move(waiting.request), Error{ErrorCode::kDisconnected, "the client has disconnected"});
   outbox_.close();
 }
 

@@ -50,7 +50,7 @@ VideoHop::VideoHop(const wire::ProgramStage& program, double slowdown)
 Result<std::shared_ptr<VideoHop>> VideoHop::open(const wire::ProgramStage& program, double slowdown) {
   const bool arrives = is_scaled_video(program.codec_in), leaves = is_scaled_video(program.codec_out);
   if ((arrives && program.on_answer) || (leaves && !program.calls))
-    return Error{ErrorCode::kInvalidArgument, "[node] the codec h264 carries requests, not responses"};
+    return Error{ErrorCode::kInvalidArgument, "the codec h264 carries requests, not responses"};
   const bool forwards = !program.segment && program.gates.empty() && program.codec_in == program.codec_out;
   // A relay decodes codes, because its next node may take no stream.
   const bool has_codes = outgoing_code(program) || (program.codec_in == kRangePacked && !program.on_answer);
@@ -97,7 +97,7 @@ Result<std::uint64_t> VideoHop::encode_code(TensorSet& tensors, std::size_t at, 
   TIDELINE_TRY(const Bytes bytes, byte_size(spec.dtype, spec.shape));
   // A relay may have it packed, and has not looked at it yet.
   TIDELINE_TRY(const Tensor code, tideline::decode(tensors.bytes[at], spec.name, bytes));
-  if (code.spec != spec) return Error{ErrorCode::kInvalidArgument, "[node] a code does not have its announced type and shape"};
+  if (code.spec != spec) return Error{ErrorCode::kInvalidArgument, "a code does not have its announced type and shape"};
   std::uint64_t number = 0;
   std::optional<std::string> packet;
   if (receiver.takes_code_streams && is_streamable_code(spec.dtype, spec.shape)) {
@@ -113,7 +113,7 @@ Result<std::uint64_t> VideoHop::encode_code(TensorSet& tensors, std::size_t at, 
 
 Result<std::uint64_t> VideoHop::encode_image(TensorSet& tensors, std::uint64_t connection, std::uint8_t quantiser) {
   if (quantiser != 0 && quantiser_of(codec_out_) == 0)
-    return Error{ErrorCode::kInvalidArgument, "[node] a request has a quantiser, but its codec has a rate factor"};
+    return Error{ErrorCode::kInvalidArgument, "a request has a quantiser, but its codec has a rate factor"};
   const Codec codec = quantiser != 0 ? quantised_video(quantiser) : codec_out_;
   const auto at = first_coded_image(tensors);
   if (!at) return std::uint64_t{0};

@@ -6,7 +6,7 @@
 
 #include <gmock/gmock.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/base/mutex.h"
 #include "core/codec/video.h"
 #include "node/daemon/faults_fixture.h"

@@ -272,7 +272,7 @@ TEST_F(WorkersTest, ARunThatLacksMemoryBesideAnotherIsRepeatedAlone) {
   hooked_->before_run = [&](const RunOptions&) -> Status {
     if (running > 0) {
       ++refused;
-      return Error{ErrorCode::kOverloaded, "[test] the memory is enough for one run"};
+      return Error{ErrorCode::kOverloaded, "the memory is enough for one run"};
     }
     ++running;
     held_.enter();

@@ -54,12 +54,12 @@ class CameraPictures::Watch {
     const auto known = std::find_if(seen_.begin(), seen_.end(), [&](const Seen& one) { return one.number == moment.number; });
     if (known != seen_.end()) return known->picture;
     if (moment.age_max.count() == 0)
-      return Error{ErrorCode::kOverloaded, fmt::format("[streams] camera '{}' no longer has the requested frame", name_)};
+      return Error{ErrorCode::kOverloaded, fmt::format("camera '{}' no longer has the requested frame", name_)};
     const SteadyTime begin = Clock::now();
     const SteadyTime until = begin + (deadline - begin) / 2;
     while (!newest_ && !has_ended_ && !cancel.cancelled() && Clock::now() < until)
       (void)changed_.wait_until(lock, std::min<SteadyTime>(until, Clock::now() + kWatchLook));
-    if (has_ended_) return Error{ErrorCode::kUnsupported, fmt::format("[streams] the video of camera '{}' has ended", name_)};
+    if (has_ended_) return Error{ErrorCode::kUnsupported, fmt::format("the video of camera '{}' has ended", name_)};
     if (newest_ && Clock::now() - arrived_ <= moment.age_max) {
       seen_.push_back({moment.number, newest_});
       if (seen_.size() > kMomentsKept) seen_.pop_front();
@@ -67,8 +67,8 @@ class CameraPictures::Watch {
     }
     const std::string why = trouble_.empty() ? "" : ": " + trouble_;
     if (!newest_)
-      return Error{ErrorCode::kOverloaded, fmt::format("[streams] camera '{}' has not delivered a frame yet{}", name_, why)};
-    return Error{ErrorCode::kOverloaded, fmt::format("[streams] the newest frame of camera '{}' is {:.1f} s old{}", name_,
+      return Error{ErrorCode::kOverloaded, fmt::format("camera '{}' has not delivered a frame yet{}", name_, why)};
+    return Error{ErrorCode::kOverloaded, fmt::format("the newest frame of camera '{}' is {:.1f} s old{}", name_,
                                                      std::chrono::duration<double>(Clock::now() - arrived_).count(), why)};
   }
 
@@ -140,7 +140,7 @@ Result<std::shared_ptr<CameraPictures::Watch>> CameraPictures::watch(const camer
   try {
     watch = std::make_shared<Watch>(moment.camera, age, std::move(source));
   } catch (const std::system_error&) {
-    return Error{ErrorCode::kOverloaded, "[streams] the node cannot start a thread for a camera"};
+    return Error{ErrorCode::kOverloaded, "the node cannot start a thread for a camera"};
   }
   return watch;
 }

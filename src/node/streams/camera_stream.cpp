@@ -47,7 +47,7 @@ std::string session_owner(const StreamStore::Stream& stream) {
   return Principal{stream.owner, trust::Role::kCaller}.on_behalf_of();
 }
 
-Error is_being_moved() { return {ErrorCode::kOverloaded, "[streams] the task is being moved"}; }
+Error is_being_moved() { return {ErrorCode::kOverloaded, "the task is being moved"}; }
 
 std::string_view format_of(const StreamStore::Stream& stream) {
   return std::string_view(stream.inputs).substr(stream.inputs.size() - stream.request.format_bytes);
@@ -108,7 +108,7 @@ Result<KeptAnswer> keep(const RunAnswer& result, std::span<const Tensor> outputs
   Bytes bytes = details.size() + picture.size();
   for (const Tensor& output : outputs) bytes += output.data.size();
   if (bytes > limits::kPingPayloadBytesMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("[streams] a result of {} is too large to store", format_bytes(bytes))};
+    return Error{ErrorCode::kUnsupported, fmt::format("a result of {} is too large to store", format_bytes(bytes))};
   answer.ending = result.ending;
   answer.caches = result.caches;
   answer.absent = result.absent;
@@ -336,7 +336,7 @@ PipelineOptions CameraStream::pipeline_options() {
 }
 
 Status CameraStream::take_crops() {
-  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "[streams] the stream is ending"};
+  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "the stream is ending"};
   PipelineOptions options = pipeline_options();
   if (!crop_pipeline_) {
     options.executor = std::make_shared<Routes>(*this);
@@ -367,7 +367,7 @@ Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const Str
   Hosted hosted{.program = std::move(program)};
   const TaskProgram& task = hosted.program.task;
   if (hosted_ && hosted_->program.task.takes_crops() != task.takes_crops())
-    return Error{ErrorCode::kInvalidArgument, "[streams] a stream cannot change between crops and a source"};
+    return Error{ErrorCode::kInvalidArgument, "a stream cannot change between crops and a source"};
   if (task.two_party) {
     TIDELINE_TRY(hosted.private_memory, admit_device(*task.two_party, place_));
   }
@@ -380,7 +380,7 @@ Result<std::shared_ptr<const CameraStream::Hosted>> CameraStream::host(const Str
 
 // REQUIRES: change_mutex_.
 Status CameraStream::start_pipeline() {
-  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "[streams] the stream is ending"};
+  if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "the stream is ending"};
   if (pipeline_) return {};
   const auto current = std::make_shared<Current>(*this);
   PipelineOptions options = pipeline_options();
@@ -453,7 +453,7 @@ Status CameraStream::try_change(const Begun& next, Start start) {
   }
   if (sinks_need_images(publisher.get()) && is_video(codec_of(request)))
     return Error{ErrorCode::kInvalidArgument,
-                 "[streams] a sink of the node needs images, but this node forwards the camera's video without decoding it: "
+                 "a sink of the node needs images, but this node forwards the camera's video without decoding it: "
                  "remove `video` or `key_frames` from the task"};
   if (task.signal || task.takes_crops()) {
     camera.reset();
@@ -513,7 +513,7 @@ Result<std::unique_ptr<camera::FrameReader>> CameraStream::open(const wire::Star
     const std::chrono::milliseconds age_max(request.moment_age_ms);
     if (age_max > limits::kPictureAgeMax)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[streams] a frame's age is at most {} minutes", limits::kPictureAgeMax.count())};
+                   fmt::format("a frame's age is at most {} minutes", limits::kPictureAgeMax.count())};
     return std::unique_ptr<camera::FrameReader>(std::make_unique<MomentSource>(request.camera, age_max, interval));
   }
   TIDELINE_TRY(const NodeSource source, find_source(place_.cameras, request.camera, Content::kImages));

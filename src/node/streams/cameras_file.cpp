@@ -72,7 +72,7 @@ Result<NodeSource> find_source(const NamedCameras& sources, const std::string& n
     std::vector<std::string_view> names;
     for (const auto& [known, source] : sources) names.push_back(known);
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[streams] that node's cameras file (`tideline node --cameras`) has no camera '{}'{}", name,
+                 fmt::format("that node's cameras file (`tideline node --cameras`) has no camera '{}'{}", name,
                              instead_of(name, names))};
   }
   const NodeSource& source = found->second;
@@ -80,7 +80,7 @@ Result<NodeSource> find_source(const NamedCameras& sources, const std::string& n
       !(wanted == Content::kImages && camera::is_sound_only(source.address)))
     return source;
   constexpr std::array kContents{"images", "sound", "readings"};
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[streams] the model takes {}, and the node's source '{}' has none",
+  return Error{ErrorCode::kInvalidArgument, fmt::format("the model takes {}, and the node's source '{}' has none",
                                                         kContents[static_cast<std::size_t>(wanted)], name)};
 }
 

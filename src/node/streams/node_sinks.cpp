@@ -71,7 +71,7 @@ Result<std::unique_ptr<NodeSinks>> NodeSinks::open(const Options& options) {
   try {
     sinks->changes_ = std::make_unique<answers::FilterState>(options.store + ".task-changes");
   } catch (const std::system_error& failure) {
-    return Error{ErrorCode::kOverloaded, fmt::format("[streams] cannot start a thread for the sinks: {}", failure.what())};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot start a thread for the sinks: {}", failure.what())};
   }
   sinks->load_counters(sinks->counters_file_);
   sinks->load_counters(sinks->counters_file_ + kReportedSuffix);
@@ -79,7 +79,7 @@ Result<std::unique_ptr<NodeSinks>> NodeSinks::open(const Options& options) {
 }
 
 Status NodeSinks::add_sink(EventSource& source, const std::string& name, const answers::AnswerFilter& filter) {
-  const auto refused = [](std::string_view why) { return Error{ErrorCode::kInvalidArgument, fmt::format("[streams] {}", why)}; };
+  const auto refused = [](std::string_view why) { return Error{ErrorCode::kInvalidArgument, std::string(why)}; };
   if (names_.empty())
     return refused(
         fmt::format("the node has no sinks: name '{}' in a file there and start it with `tideline node --sinks FILE`", name));
@@ -114,9 +114,9 @@ Status NodeSinks::add_sink(EventSource& source, const std::string& name, const a
 Result<std::shared_ptr<const EventSource>> NodeSinks::subscribe(const wire::StartStream& request, std::string_view payload) {
   // It becomes a part of URLs, where ".." would lead to another path.
   if (!is_name(request.task))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[streams] the name of a task with sinks must be {}", kNameRule)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the name of a task with sinks must be {}", kNameRule)};
   if (request.format_bytes > payload.size())
-    return Error{ErrorCode::kInvalidArgument, "[streams] the request is shorter than its model signature"};
+    return Error{ErrorCode::kInvalidArgument, "the request is shorter than its model signature"};
   TIDELINE_TRY(const StreamFormat format, parse_stream_format(payload.substr(payload.size() - request.format_bytes)));
   const auto source = std::make_shared<EventSource>(EventSource{
       .task = request.task, .source = node_, .signature = format.signature, .zones = format.zones, .is_camera = true});

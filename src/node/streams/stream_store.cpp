@@ -109,7 +109,7 @@ Result<std::unique_ptr<StreamStore>> StreamStore::open(const std::string& path, 
   const Status attached = store->attach();
   if (attached) return store;
   if (attached.error().code == ErrorCode::kOverloaded)
-    return Error{ErrorCode::kOverloaded, "[streams] another node with the same name is using this --store folder"};
+    return Error{ErrorCode::kOverloaded, "another node with the same name is using this --store folder"};
   if (attached.error().code != ErrorCode::kNotFound) return attached.error();
   store->on_write_error(attached.error());
   return store;
@@ -269,7 +269,7 @@ Status StreamStore::check_quota(const Stream& stream) const {
     if (shelf->record.owner == stream.owner && id != stream.request.id) bytes += shelf->definition_bytes();
   if (bytes <= *quota_) return {};
   return Error{ErrorCode::kOverloaded,
-               fmt::format("[streams] the streams of '{}' need {}, and it may store {} (--identity-results-bytes)", stream.owner,
+               fmt::format("the streams of '{}' need {}, and it may store {} (--identity-results-bytes)", stream.owner,
                            format_bytes(bytes), format_bytes(*quota_))};
 }
 

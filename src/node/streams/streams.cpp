@@ -51,7 +51,7 @@ std::size_t meta_bytes_of(const wire::StreamAnswer& answer) {
 
 Error owned_by_another(const std::string& caller) {
   return {ErrorCode::kPermissionDenied,
-          fmt::format("[streams] the stream belongs to another identity than '{}'; use the certificate name that started it",
+          fmt::format("the stream belongs to another identity than '{}'; use the certificate name that started it",
                       caller)};
 }
 
@@ -135,14 +135,14 @@ Status Streams::start(const wire::StartStream& stream, std::span<const std::byte
   bool had_answers = false;
   {
     const std::lock_guard lock(mutex_);
-    if (!place_ || stop_) return Error{ErrorCode::kOverloaded, "[streams] the node is starting or stopping; try again"};
+    if (!place_ || stop_) return Error{ErrorCode::kOverloaded, "the node is starting or stopping; try again"};
     if (store_->access(stream.id, caller) == StreamStore::Access::kDenied) return owned_by_another(caller);
     TIDELINE_CHECK_OK(store_->check_quota(next));
     const auto found = streams_.find(stream.id);
     is_new = found == streams_.end();
     if (is_new && streams_.size() >= limits::kNodeConnectionsMax)
       return Error{ErrorCode::kOverloaded,
-                   fmt::format("[streams] one node reads at most {} cameras", limits::kNodeConnectionsMax)};
+                   fmt::format("one node reads at most {} cameras", limits::kNodeConnectionsMax)};
     // One that rested goes on resting if it cannot begin.
     had_answers = store_->figures(stream.id).run != 0;
     // Its numbers are the store's, which has to know it first.

@@ -33,7 +33,7 @@ class OneConnection final : public ConnectionVideo {
 Status VideoDecoders::check(const Codec& codec) {
   if (codec == kOwnCamera) {
     if (cameras_ != nullptr) return {};
-    return Error{ErrorCode::kUnsupported, "[streams] this node reads no cameras: start it with --cameras FILE"};
+    return Error{ErrorCode::kUnsupported, "this node reads no cameras: start it with --cameras FILE"};
   }
   const std::lock_guard lock(mutex_);
   if (!checked_) checked_ = camera::VideoDecoder::check();

@@ -17,7 +17,7 @@ PlannedWay site_path_of(const Candidate& plan) {
 
 Result<PlanChoice> plan_choice_of(const PlanQuery& query) {
   if (!query.question.pareto.empty())
-    return Error{ErrorCode::kUnsupported, "[plan] the API returns one plan: give an objective instead of a trade-off"};
+    return Error{ErrorCode::kUnsupported, "the API returns one plan: give an objective instead of a trade-off"};
   PlanChoice choice{.planner = query.planner, .question = query.question, .keep_on_source = query.keep_on_source};
   choice.tiles = "off";  // a PlannedWay cannot express them
   choice.with_candidates = choice.with_routes = choice.with_changes = true;
@@ -54,8 +54,8 @@ Result<Cluster> cluster_of_query(const PlanQuery& query) {
 
 Result<PlanReply> ask_plan_of_files(const PlanQuery& query, const Control& control) {
   if (query.table.empty() == query.cluster.empty())
-    return Error{ErrorCode::kInvalidArgument, "[plan] give either a table or a cluster"};
-  if (query.cluster.empty() && !query.source.empty()) return Error{ErrorCode::kInvalidArgument, "[plan] source needs a cluster"};
+    return Error{ErrorCode::kInvalidArgument, "give either a table or a cluster"};
+  if (query.cluster.empty() && !query.source.empty()) return Error{ErrorCode::kInvalidArgument, "source needs a cluster"};
   TIDELINE_TRY(const PlanAnswer answer, answer_of(query, control));
   return plan_reply_of(answer);
 }

@@ -215,10 +215,10 @@ Result<PlanResult> split_network(const PlanRequest& request) {
     if (row.kind == Candidate::Kind::kCut && row.plan.exit == profile.exit && row.estimate.infeasible.empty())
       return PlanResult{std::move(row.plan), std::move(row.estimate), {.considered = rows.size()}, row.values};
   if (request.cost.cluster->nodes.size() == 1)
-    return Error{ErrorCode::kInfeasible, "[plan] a split needs two nodes: give a --cluster that has them, or --bandwidth"};
+    return Error{ErrorCode::kInfeasible, "a split needs two nodes: give a --cluster that has them, or --bandwidth"};
   if (profile.blocks.size() == 1 && request.question.keep_on_source.value_or(0) == 0)
     return Error{ErrorCode::kInfeasible,
-                 "[plan] the model is one block, so it has no split: allow cuts of several tensors with a larger --cut-width"};
+                 "the model is one block, so it has no split: allow cuts of several tensors with a larger --cut-width"};
   return plan_best_split(request);
 }
 

@@ -39,7 +39,7 @@ Status check_delivered_leakage(const CutLeakages& leakages, const std::string& e
   const double limit = *question.limits.leakage;
   if (leakages.by_cut.back() > limit)
     return Error{ErrorCode::kInfeasible,
-                 fmt::format("[plan] no plan meets leakage <= {:g}: the result itself has {:.3f}, and is delivered to a node; "
+                 fmt::format("no plan meets leakage <= {:g}: the result itself has {:.3f}, and is delivered to a node; "
                              "use --result-to source",
                              limit, leakages.by_cut.back())};
   if (limit < 1 && (!exit.empty() || question.may_lose_accuracy()))

@@ -430,7 +430,7 @@ Result<TileOffer> offer_neurons(const CostInput& cost, const TileConstraints& co
   }
   if (!offer)
     return Error{ErrorCode::kInfeasible,
-                 "[neurons] the nodes have too little memory for the divided layers, or the source for the rest"};
+                 "the nodes have too little memory for the divided layers, or the source for the rest"};
   TIDELINE_CHECK_OK(sizer.status(offer->neurons->blocks));
   return std::move(*offer);
 }

@@ -323,7 +323,7 @@ Status cut_as(const InnerCuts& cuts, LoadedModel& loaded, PlanInputs& inputs) {
 
 Result<PlanResult> plan_by_ops(const PlanRequest& request, LoadedModel& loaded, PlanInputs& inputs) {
   if (loaded.chain.exit)
-    return Error{ErrorCode::kUnsupported, "[plan] min-cut places the ops of whole models: use --planner auto with --exit"};
+    return Error{ErrorCode::kUnsupported, "min-cut places the ops of whole models: use --planner auto with --exit"};
   auto known = run_planner(request, "auto");
   if (!known && known.error().code != ErrorCode::kInfeasible) return known;
   const auto no_better = [&] {

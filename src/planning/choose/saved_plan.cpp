@@ -16,7 +16,7 @@ namespace tideline {
 namespace {
 
 Error plan_misfit(std::string_view why) {
-  return {ErrorCode::kInvalidArgument, fmt::format("[plan] the plan does not fit: {}; plan again", why)};
+  return {ErrorCode::kInvalidArgument, fmt::format("the plan does not fit: {}; plan again", why)};
 }
 
 // The chain whose blocks the plan numbers. `loaded` is of the plan's variant.

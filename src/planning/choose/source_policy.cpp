@@ -15,14 +15,14 @@ Status SourcePolicy::check_plan(const Plan& plan, const Cluster& cluster, const 
   const std::string& source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name;
   if (plan.tiling)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[plan] tiles and strips send parts of the input to other nodes, but it must stay on '{}'", source)};
+                 fmt::format("tiles and strips send parts of the input to other nodes, but it must stay on '{}'", source)};
   // lower() refuses it.
   if (plan.segments.empty()) return {};
   const PlanSegment& first = plan.segments.front();
   const std::uint32_t done = (plan.route.empty() || first.at == 0) && first.node == source ? first.last_block + 1 : 0;
   if (done >= std::min({kept_blocks, chain.block_count(), chain.exit ? chain.exit->after + 1 : kept_blocks})) return {};
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[plan] it leaves '{}' at cut {}, but {} blocks must stay on the source", source, done, kept_blocks)};
+               fmt::format("it leaves '{}' at cut {}, but {} blocks must stay on the source", source, done, kept_blocks)};
 }
 
 Status check_source_is_meant(const Cluster& cluster) {

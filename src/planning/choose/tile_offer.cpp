@@ -189,7 +189,7 @@ Status check_division(const LoadedModel& loaded, const TileConstraints& how) {
                make_overlap_tiles(loaded.model, loaded.chain, tiling.first_block, tiling.last_block, grid));
   // The prediction counts one exchange for each group of blocks, and nodes of the first release take no more tensors.
   if (part.borders.size() + 2 > limits::kFrameTensorsAlways)
-    return Error{ErrorCode::kUnsupported, "[tiles] reusing overlaps would exchange too many tensors"};
+    return Error{ErrorCode::kUnsupported, "reusing overlaps would exchange too many tensors"};
   return {};
 }
 
@@ -248,7 +248,7 @@ Result<TileOffer> offer_tiles(const CostInput& cost, TileConstraints constraints
   }
   TIDELINE_CHECK_OK(check_division(loaded, constraints));
   return Error{ErrorCode::kInfeasible,
-               "[tiles] the nodes have too little memory for the divided blocks, or the source for the rest"};
+               "the nodes have too little memory for the divided blocks, or the source for the rest"};
 }
 
 Plan plan_of(const TileOffer& offer, const CostInput& cost) {

@@ -164,7 +164,7 @@ class TiledChoice {
     if (model() != nullptr) return offer_tiles(cost_, constraints, *model());
     if (auto offer = offer_tiles(cost_, constraints)) return std::move(*offer);
     return Error{ErrorCode::kInfeasible,
-                 "[tiles] the profiles show no such tiles that fit the nodes; with the MODEL, the reason is named"};
+                 "the profiles show no such tiles that fit the nodes; with the MODEL, the reason is named"};
   }
 
   bool wins(const std::optional<TileOffer>& offer) const {

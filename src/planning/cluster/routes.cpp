@@ -11,7 +11,7 @@
 namespace tideline {
 namespace {
 
-Error invalid(std::string message) { return Error{ErrorCode::kInvalidArgument, "[cluster] " + std::move(message)}; }
+Error invalid(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 Status check(const Cluster& cluster) {
   const std::size_t nodes = cluster.nodes.size();

@@ -17,7 +17,7 @@
 namespace tideline {
 namespace {
 
-Error invalid(std::string message) { return Error{ErrorCode::kInvalidArgument, "[cost] " + std::move(message)}; }
+Error invalid(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 Status check_profiles(const CostInput& input) {
   if (input.cluster == nullptr || input.cluster->nodes.empty()) return invalid("no cluster was given");
@@ -187,7 +187,7 @@ Result<Estimate> estimate(const CostInput& input, const Plan& plan) {
     for (std::size_t i = 0; i < there.profiles.size(); ++i)
       if ((there.profiles[i] = variant_profile(*input.profiles[i], plan.variant)) == nullptr)
         return Error{ErrorCode::kNotFound,
-                     fmt::format("[cost] the profile of node '{}' has no data for the variant '{}': measure again with "
+                     fmt::format("the profile of node '{}' has no data for the variant '{}': measure again with "
                                  "`tideline profile` and the model.yaml that lists it",
                                  input.cluster->nodes[i].name, plan.variant)};
     return estimate(there, plan);

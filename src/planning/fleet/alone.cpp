@@ -18,7 +18,7 @@ namespace {
 
 template <class... Values>
 Error impossible(fmt::format_string<Values...> text, Values&&... values) {
-  return {ErrorCode::kInfeasible, "[fleet] " + fmt::format(text, std::forward<Values>(values)...)};
+  return {ErrorCode::kInfeasible, fmt::format(text, std::forward<Values>(values)...)};
 }
 
 // The best that the routes of one source offer.
@@ -176,12 +176,12 @@ Status check_alone(const Fleet& fleet, const FleetProfiles& profiles, const Flee
   const std::uint32_t count = block_count(profiles, task, measured_paths_of(fleet, profiles, task, 0).front());
   if (task.keep_on_source > count)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}", task.name,
+                 fmt::format("task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}", task.name,
                              task.keep_on_source, fleet.models[task.model].name, count)};
   for (const std::uint32_t blocks : task.allowed_cuts)
     if (blocks > count && blocks != kAllBlocks)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] task '{}' has {} among its `allowed_cuts`, but model '{}' has {} blocks", task.name,
+                   fmt::format("task '{}' has {} among its `allowed_cuts`, but model '{}' has {} blocks", task.name,
                                blocks, fleet.models[task.model].name, count)};
   Status cut;
   double limit_hz = 0;

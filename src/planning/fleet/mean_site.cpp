@@ -221,7 +221,7 @@ Status add_bound(const Fleet& fleet, const FleetProfiles& profiles, const Demand
       plan.upper_bound =
           std::min(*plan.upper_bound, static_cast<double>(mean.tasks.size() - without_room(fleet, demands, of_clouds)));
   }
-  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
+  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   return {};
 }
 

@@ -136,7 +136,7 @@ class ArrivalDecider {
         schedule::make_online_policy(options_.policy, {.instance = instance, .history = &history_, .cancel = options_.cancel}));
     restore(*policy);
     for (const std::uint32_t number : arriving) {
-      if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
+      if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       Arrival& arrival = result_.arrivals.emplace_back(Arrival{.task = mean_.tasks[number]});
       decide(*policy, number, arrival);
       const schedule::Decision learned{.layers = 0, .evicted = {}, .recut = policy->replan()};
@@ -238,7 +238,7 @@ Status check_online_policy(std::string_view policy, const Cluster& cluster, std:
   for (const FleetTask& task : tasks)
     if (task.node || !std::ranges::all_of(task.sources, has_path))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] task '{}' {}, which policy '{}' cannot schedule: use `policy: price`", task.name,
+                   fmt::format("task '{}' {}, which policy '{}' cannot schedule: use `policy: price`", task.name,
                                task.node ? "is pinned with `node`" : "has no path through a gateway to a cloud", policy)};
   return {};
 }

@@ -54,7 +54,7 @@ class Planning {
       for (const PolicyChoice& choice : choices)
         if (!test_.try_add(choice.task, choice.cut)) search.admit(choice.task);
     }
-    if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
+    if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     TIDELINE_TRY(FleetPlan plan, report(trials ? &*trials : nullptr));
     TIDELINE_CHECK_OK(add_bound(fleet_, profiles_, demands_, options_, plan));
     plan.admitted_without_splitting = unsplit;
@@ -183,7 +183,7 @@ Result<FleetPlan> with_variants_and_tiles(Fleet fleet, const FleetProfiles& prof
   for (const auto& [j, why] : turned_away) fleet.tasks[j].allows_tiles = false;
   Placement placement = placement_of(cuts);
   const bool has_variants = admit_refused_tasks(fleet, profiles, options, turned_away, placement);
-  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
+  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   tile_others(fleet, profiles, placement);
   const bool has_same_tasks = !has_variants && !has_tiled_tasks(fleet);
   if (!move_to_fewer_bytes(fleet, profiles, options.policy, placement) && has_same_tasks) return cuts;
@@ -207,11 +207,11 @@ Result<SiteInstance> site_without_tiles(Fleet fleet, const FleetProfiles& profil
   for (FleetTask& task : fleet.tasks) {
     if (!task.may_cut())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] task '{}': {} `model: queueing` and a policy other than all-edge and all-cloud",
+                   fmt::format("task '{}': {} `model: queueing` and a policy other than all-edge and all-cloud",
                                task.name, task.parties ? "`private` requires" : "tiles require")};
     if (task.min_accuracy)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] task '{}': `{}` requires `model: queueing` and a policy other than all-edge "
+                   fmt::format("task '{}': `{}` requires `model: queueing` and a policy other than all-edge "
                                "and all-cloud",
                                task.name, task.max_loss ? "max_loss" : "min_accuracy")};
     task.allows_tiles = false;
@@ -244,12 +244,12 @@ Result<std::optional<FleetPlan>> plan_as(const Fleet& fleet, const FleetProfiles
 
 Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlanOptions& options) {
   if (const Status known = check_policy(options.policy); !known)
-    return Error{known.error().code, "[fleet] " + known.error().message};
+    return Error{known.error().code, known.error().message};
   if (options.model != FleetModelKind::kPaper && options.policy.starts_with("fixed"))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] policy '{}' requires `model: paper` (--model paper)", options.policy)};
+                 fmt::format("policy '{}' requires `model: paper` (--model paper)", options.policy)};
   if (const std::string conflict = budget_conflict(fleet, options.policy, options.model); !conflict.empty())
-    return Error{ErrorCode::kInvalidArgument, "[fleet] " + conflict};
+    return Error{ErrorCode::kInvalidArgument, conflict};
   const SitePolicies policies(fleet, options);
   if (options.model == FleetModelKind::kQueueing && !policies.is_everywhere()) {
     TIDELINE_CHECK_OK(check_alone(fleet, profiles));
@@ -261,7 +261,7 @@ Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, 
     return plan;
   }
   if (uses_history(options.policy) && !fleet.history.empty())
-    return Error{ErrorCode::kInvalidArgument, "[fleet] `history` requires `model: queueing`"};
+    return Error{ErrorCode::kInvalidArgument, "`history` requires `model: queueing`"};
   TIDELINE_TRY(const SiteInstance site, site_without_tiles(fleet, profiles));
   TIDELINE_TRY(const SiteSchedule schedule, policies.decide(site, Demands(fleet, profiles)));
   return plan_report(fleet, profiles, options, site, schedule);

@@ -18,7 +18,7 @@
 namespace tideline::fleet {
 namespace {
 
-Error asked(std::string message) { return {ErrorCode::kInvalidArgument, "[fleet] " + std::move(message)}; }
+Error asked(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 Status check_one(const FleetModel& model, const Profile& profile) {
   if (profile.blocks.empty() || profile.cuts.size() != profile.blocks.size() + 1 || profile.cuts.front().bytes == 0)
@@ -43,7 +43,7 @@ Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles, const F
     const std::vector<SitePath> paths = paths_of(fleet, task, i);
     if (paths.empty())
       return Error{ErrorCode::kInfeasible,
-                   fmt::format("[fleet] task '{}' has no working link from '{}' to a node that can run it", task.name,
+                   fmt::format("task '{}' has no working link from '{}' to a node that can run it", task.name,
                                fleet.cluster.nodes[task.sources[i].node].name)};
     // The first path must be measured and the others are optional. After a failure, any measured one will do.
     if (!fleet.down.empty() && !measured_paths_of(fleet, profiles, task, i).empty()) continue;

@@ -110,7 +110,7 @@ class Replanning {
     (void)move_to_fewer_bytes(site_, profiles_, options_.policy, placement_);
     TIDELINE_TRY(std::optional<FleetPlan> plan, plan_as(site_, profiles_, placement_, options_));
     if (!plan) plan = std::move(other);
-    if (!plan) return Error{ErrorCode::kInternal, "[fleet] no plan holds even without tasks"};
+    if (!plan) return Error{ErrorCode::kInternal, "no plan holds even without tasks"};
     for (auto& [j, why] : reasons_)
       if (!plan->tasks[j].admitted && !why.empty()) plan->tasks[j].why = std::move(why);
     return Replanned{.fleet = std::move(site_), .plan = std::move(*plan)};

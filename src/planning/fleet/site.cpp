@@ -21,7 +21,7 @@ namespace {
 
 constexpr double kBytesPerMb = 1e6;
 
-Error infeasible(std::string message) { return {ErrorCode::kInfeasible, "[fleet] " + std::move(message)}; }
+Error infeasible(std::string message) { return {ErrorCode::kInfeasible, std::move(message)}; }
 
 // One task with the links of its sources.
 struct Placed {
@@ -54,7 +54,7 @@ class SiteBuilder {
     const auto unsupported = [&](std::string_view why) {
       return Error{
           ErrorCode::kInvalidArgument,
-          fmt::format("[fleet] task '{}': {}; this site requires `model: queueing` and `policy: price`, since scheduling "
+          fmt::format("task '{}': {}; this site requires `model: queueing` and `policy: price`, since scheduling "
                       "instances have one fixed path through a gateway to a cloud",
                       task.name, why)};
     };
@@ -71,7 +71,7 @@ class SiteBuilder {
     placed.blocks = static_cast<std::uint32_t>(placed.profile->blocks.size());
     if (task.keep_on_source > placed.blocks)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}",
+                   fmt::format("task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}",
                                task.name, task.keep_on_source, fleet_.models[task.model].name, placed.blocks)};
     return placed;
   }
@@ -181,11 +181,11 @@ double run_ms(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask
 
 Result<SiteInstance> site_instance(const Fleet& fleet, const FleetProfiles& profiles) {
   if (!fleet.power_budget_w.empty())
-    return Error{ErrorCode::kInvalidArgument, "[fleet] a scheduling instance cannot express `power_budget`: remove it"};
+    return Error{ErrorCode::kInvalidArgument, "a scheduling instance cannot express `power_budget`: remove it"};
   for (const FleetTask& task : fleet.tasks)
     if (!task.allowed_cuts.empty())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[fleet] task '{}': a scheduling instance cannot express `allowed_cuts`, which requires `model: "
+                   fmt::format("task '{}': a scheduling instance cannot express `allowed_cuts`, which requires `model: "
                                "queueing` and a policy other than all-edge and all-cloud",
                                task.name)};
   return SiteBuilder(fleet, profiles).build(true);

@@ -42,7 +42,7 @@ Result<std::vector<KernelTime>> kernels_of(Session& session) {
 
 Status SegmentBench::check_cancelled() const {
   if (cancel_ != nullptr && cancel_->cancelled())
-    return Error{ErrorCode::kCancelled, "[profile] interrupted; nothing was written"};
+    return Error{ErrorCode::kCancelled, "interrupted; nothing was written"};
   return {};
 }
 
@@ -69,7 +69,7 @@ Result<SegmentBench::Loaded> SegmentBench::load(SegmentRange range, const Sessio
   for (const TensorSpec& spec : loaded.session->inputs()) {
     const auto found = values_.find(spec.name);
     if (found == values_.end()) {
-      return Error{ErrorCode::kInternal, "[profile] no value for tensor " + printable(spec.name)};
+      return Error{ErrorCode::kInternal, "no value for tensor " + printable(spec.name)};
     }
     loaded.inputs.push_back(view(found->second));
   }
@@ -225,7 +225,7 @@ Result<std::vector<const Tensor*>> SegmentBench::cut_values(std::size_t cut) con
   std::vector<const Tensor*> tensors;
   for (const TensorSpec& spec : chain_.cuts[cut].tensors) {
     const auto found = values_.find(spec.name);
-    if (found == values_.end()) return Error{ErrorCode::kInternal, "[profile] no value for tensor " + printable(spec.name)};
+    if (found == values_.end()) return Error{ErrorCode::kInternal, "no value for tensor " + printable(spec.name)};
     tensors.push_back(&found->second);
   }
   return tensors;

@@ -41,7 +41,7 @@ constexpr Millis kNominalRoundTime{2000};
 
 using Moment = std::chrono::steady_clock::time_point;
 
-Error interrupted() { return {ErrorCode::kCancelled, "[calibrate] interrupted; nothing was written"}; }
+Error interrupted() { return {ErrorCode::kCancelled, "interrupted; nothing was written"}; }
 
 bool is_cancelled(const CalibrateOptions& options) { return options.cancel != nullptr && options.cancel->cancelled(); }
 
@@ -128,7 +128,7 @@ Result<LoadedCase> load_case(Engine& engine, const CalibrateOptions& options, co
   for (const TensorSpec& spec : loaded.session->inputs()) {
     const auto value = std::find_if(loaded.values.begin(), loaded.values.end(),
                                     [&](const Tensor& tensor) { return tensor.spec.name == spec.name; });
-    if (value == loaded.values.end()) return Error{ErrorCode::kInternal, "[calibrate] no value for " + spec.name};
+    if (value == loaded.values.end()) return Error{ErrorCode::kInternal, "no value for " + spec.name};
     loaded.inputs.push_back(view(*value));
   }
   loaded.outputs.resize(loaded.session->outputs().size());

@@ -93,7 +93,7 @@ TEST(Calibrate, InterruptedEarlyThereIsNothing) {
     const auto calibration = calibrate(*engine, options);
     ASSERT_FALSE(calibration);
     EXPECT_EQ(calibration.error().code, ErrorCode::kCancelled);
-    EXPECT_EQ(calibration.error().message, "[calibrate] interrupted; nothing was written");
+    EXPECT_EQ(calibration.error().message, "interrupted; nothing was written");
   }
 }
 

@@ -228,7 +228,7 @@ class Measurement {
   Status step(double done) {
     if (options_.progress) options_.progress(done);
     if (options_.cancel != nullptr && options_.cancel->cancelled())
-      return Error{ErrorCode::kCancelled, "[profile] interrupted; nothing was written"};
+      return Error{ErrorCode::kCancelled, "interrupted; nothing was written"};
     return {};
   }
 
@@ -330,7 +330,7 @@ class Measurement {
     for (const TensorSpec& wanted : chain_.cuts.back().tensors) {
       const Tensor* found = find_tensor(made, wanted.name);
       if (found == nullptr) found = find_tensor(inputs, wanted.name);
-      if (found == nullptr) return Error{ErrorCode::kInternal, "[profile] an output of the model was not produced"};
+      if (found == nullptr) return Error{ErrorCode::kInternal, "an output of the model was not produced"};
       answer.push_back(copy_of(*found));
     }
     return answer;

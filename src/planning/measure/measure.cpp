@@ -473,7 +473,7 @@ Bytes activation_bytes(const Chain& chain) {
 Error wrong_chain() {
   return Error{
       ErrorCode::kInvalidArgument,
-      "[profile] the profile was measured with different cuts, shapes or input section; measure again with: tideline profile"};
+      "the profile was measured with different cuts, shapes or input section; measure again with: tideline profile"};
 }
 
 }  // namespace
@@ -487,7 +487,7 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
       if (!can_measure(model.graph(), chain, range, memory))
         return Error{
             ErrorCode::kOverloaded,
-            fmt::format("[profile] block {} ('{}') cannot be measured within {}: raise --memory, or try a larger --cut-width",
+            fmt::format("block {} ('{}') cannot be measured within {}: raise --memory, or try a larger --cut-width",
                         range.last, printable(chain.blocks[range.last].name), format_bytes(memory)),
             ErrorReason::kMemoryLimit};
     return measure_pieces(engine, model, chain, sample, pieces, options);

@@ -118,12 +118,12 @@ Result<std::vector<MemoryPoint>> measure_memory(const MemoryBenchOptions& option
   // Written once here, so that every page is there.
   const std::unique_ptr<std::uint64_t[]> words(new (std::nothrow) std::uint64_t[count]());
   if (!words)
-    return Error{ErrorCode::kOverloaded, "[calibrate] no " + format_bytes(options.bytes_max) + " of memory to measure it with"};
+    return Error{ErrorCode::kOverloaded, "no " + format_bytes(options.bytes_max) + " of memory to measure it with"};
   std::vector<MemoryPoint> points;
   const double seconds = options.time.count() / 1000 / static_cast<double>(sizes.size());
   for (const Bytes bytes : sizes) {
     if (options.cancel != nullptr && options.cancel->cancelled())
-      return Error{ErrorCode::kCancelled, "[calibrate] interrupted; nothing was written"};
+      return Error{ErrorCode::kCancelled, "interrupted; nothing was written"};
     if (options.progress) options.progress(static_cast<double>(points.size()) / static_cast<double>(sizes.size()));
     points.push_back(measure_working_set({words.get(), bytes / sizeof(std::uint64_t)}, seconds));
   }

@@ -26,7 +26,7 @@ class PowerSampler {
   Result<double> finish() {
     stop();
     if (error_) return *error_;
-    if (seconds_ <= 0) return Error{ErrorCode::kInternal, "[power] no time passed between two readings"};
+    if (seconds_ <= 0) return Error{ErrorCode::kInternal, "no time passed between two readings"};
     return joules_ / seconds_;
   }
 
@@ -71,7 +71,7 @@ class PowerSampler {
 
 Status wait_idle(const PowerBenchOptions& options, PowerClock::time_point end) {
   while (PowerClock::now() < end) {
-    if (options.cancel != nullptr && options.cancel->cancelled()) return Error{ErrorCode::kCancelled, "[power] interrupted"};
+    if (options.cancel != nullptr && options.cancel->cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     std::this_thread::sleep_for(std::min<PowerClock::duration>(kPowerStep, end - PowerClock::now()));
   }
   return {};

@@ -172,7 +172,7 @@ Status add_speeds(Engine& engine, const Model& model, const Chain& chain, const 
   const int cores = std::min(options.workers, allowed_cores());
   const CoreSupply supply{options.workers, cores, std::min<double>(cores, cpu_quota_cores().value_or(cores))};
   const auto measured = speeds_of(std::bind_front(&SpeedsBench::measure, &bench), supply, one_core);
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[profile] interrupted; nothing was written"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted; nothing was written"};
   if (!measured) return {};
   CoreSpeeds& speeds = profile.speeds.emplace(measured->speeds);
   for (double* factor : {&speeds.lone, &speeds.busy}) *factor = std::min(*factor, CoreSpeeds::kFactorMax);

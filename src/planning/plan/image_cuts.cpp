@@ -23,14 +23,14 @@ Status check_codec_at_cut(std::string_view codec, const Chain* chain, std::size_
   if (!is_image_codec(codec)) return {};
   if (chain != nullptr ? is_image_cut(*chain, cut) : cut == kDecodedCut || cut == kResizedCut) return {};
   if (chain != nullptr && chain->signal)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[plan] the codec {} encodes images, but the model takes {}", codec,
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the codec {} encodes images, but the model takes {}", codec,
                                                           chain->signal->is_sound() ? "sound" : "a series")};
   if (chain != nullptr && !chain->input)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[plan] the codec {} encodes images, but the model has no input section in its model.yaml", codec)};
+                 fmt::format("the codec {} encodes images, but the model has no input section in its model.yaml", codec)};
   return Error{
       ErrorCode::kInvalidArgument,
-      fmt::format("[plan] the codec {} encodes images, but cut {} holds {}: cut after the resize step (--cuts {}), or give "
+      fmt::format("the codec {} encodes images, but cut {} holds {}: cut after the resize step (--cuts {}), or give "
                   "this hop another codec",
                   codec, cut, cut == 0 ? "a file that is not decoded yet" : "no image", kResizedCut)};
 }

@@ -13,7 +13,7 @@
 namespace tideline {
 namespace {
 
-Error wrong(const std::string& what) { return Error{ErrorCode::kInvalidArgument, "[plan] the plan does not fit: " + what}; }
+Error wrong(const std::string& what) { return Error{ErrorCode::kInvalidArgument, "the plan does not fit: " + what}; }
 
 Result<NodeId> find_node(const Cluster& cluster, const std::string& name) {
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i)
@@ -200,10 +200,10 @@ Status check_place_for_gates(const ProgramShape& shape, const Program& program) 
   if (shape.exits.empty() && shape.caches.empty()) return {};
   if (program.result_to != ResultTo::kSource)
     return Error{ErrorCode::kUnsupported,
-                 "[plan] results of gates return to the source: omit --result-to, or remove the gates from model.yaml"};
+                 "results of gates return to the source: omit --result-to, or remove the gates from model.yaml"};
   if (shape.chain != nullptr && !shape.chain->inner_cuts.empty())
     return Error{ErrorCode::kUnsupported,
-                 "[plan] a plan with cuts inside blocks does not support gates: plan with another planner"};
+                 "a plan with cuts inside blocks does not support gates: plan with another planner"};
   return {};
 }
 
@@ -293,7 +293,7 @@ Result<Plan> complete_plan(const Plan& plan, const Cluster& cluster) {
 
 Result<Program> lower(const Plan& plan, const Cluster& cluster, const ProgramShape& shape) {
   if (plan.tiling)
-    return Error{ErrorCode::kUnsupported, "[plan] a plan with tiles or strips cannot be used here: give a plan with cuts"};
+    return Error{ErrorCode::kUnsupported, "a plan with tiles or strips cannot be used here: give a plan with cuts"};
   if (cluster.nodes.empty() || std::size_t(cluster.source) >= cluster.nodes.size()) return wrong("the cluster has no source");
   TIDELINE_CHECK_OK(check_segments(plan, shape));
   if (plan.route.empty()) {

@@ -49,7 +49,7 @@ class Verifier {
 
  private:
   static Error wrong(std::uint32_t stage, const std::string& what) {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[plan] stage {} of the program: {}", stage, what)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("stage {} of the program: {}", stage, what)};
   }
 
   const std::string& source() const { return cluster_.nodes[std::size_t(cluster_.source)].name; }
@@ -151,7 +151,7 @@ class Verifier {
   Status check_departure(std::uint32_t i) {
     const ProgramStage& stage = stages_[i];
     if (const auto codec = find_hop_codec(stage.codec); !codec)
-      return with_context(codec.error(), fmt::format("[plan] stage {} of the program", i));
+      return with_context(codec.error(), fmt::format("stage {} of the program", i));
     else if (i + 1 == stages_.size() && !codec->is_raw())
       return wrong(i, fmt::format("the result is sent as '{}', but the client must receive it raw", stage.codec));
     if (stage.then == Then::kAnswer) return {};

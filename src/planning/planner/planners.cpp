@@ -32,7 +32,7 @@ std::string oversized_block(const CostInput& cost) {
     if (needs(k) > needs(largest)) largest = k;
   if (needs(largest) <= most) return "";
   return fmt::format(
-      "[plan] no placement meets the memory limits: block {} ('{}') has no cut inside and needs {}, but the largest node has {}: "
+      "no placement meets the memory limits: block {} ('{}') has no cut inside and needs {}, but the largest node has {}: "
       "raise `memory` in the cluster file, or try a larger --cut-width",
       largest, printable(profile.blocks[largest].name), format_bytes(needs(largest)), format_bytes(most));
 }
@@ -63,7 +63,7 @@ Status check_request(const PlanRequest& request) {
   const CostInput& cost = request.cost;
   if (cost.cluster == nullptr || cost.cluster->nodes.empty() || cost.profiles.empty() || cost.profiles[0] == nullptr ||
       cost.profiles[0]->blocks.empty() || std::size_t(cost.cluster->source) >= cost.cluster->nodes.size())
-    return Error{ErrorCode::kInvalidArgument, "[plan] a request needs a cluster with nodes and a profile with blocks"};
+    return Error{ErrorCode::kInvalidArgument, "a request needs a cluster with nodes and a profile with blocks"};
   const Profile& profile = *cost.profiles[0];
   const std::string& source = cost.cluster->nodes[std::size_t(cost.cluster->source)].name;
   const Plan plan{.planner = "native",
@@ -80,17 +80,17 @@ Status check_request(const PlanRequest& request) {
   const Question& question = request.question;
   if (question.asks_for(Objective::kEnergy) && energy_of(*cost.cluster).empty())
     return Error{ErrorCode::kInvalidArgument,
-                 "[plan] planning for energy needs power figures, but no node has any: write power: {compute: 3W, transmit: "
+                 "planning for energy needs power figures, but no node has any: write power: {compute: 3W, transmit: "
                  "1.2W, receive: 0.9W, idle: 0.4W} at a node of the cluster file"};
   if (question.keep_on_source.value_or(0) > profile.blocks.size())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[plan] {} blocks must stay on the source, and the model has {}",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} blocks must stay on the source, and the model has {}",
                                                           *question.keep_on_source, profile.blocks.size())};
   return {};
 }
 
 Status verify_result(const PlanRequest& request, const PlanResult& result) {
   const auto defect = [&](const std::string& what) {
-    return Error{ErrorCode::kInternal, fmt::format("[plan] defect: the plan of {} {}", result.plan.planner, what)};
+    return Error{ErrorCode::kInternal, fmt::format("defect: the plan of {} {}", result.plan.planner, what)};
   };
   const Profile& profile = *request.cost.profiles[0];
   const ProgramShape shape{.chain_sha256 = profile.chain_sha256,
@@ -243,14 +243,14 @@ class ModelProblem {
     auto solution = run_solver(problem_, coded, planner, used);
     if (left == 0)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[plan] exhaustive tries at most {} placements and codecs, and there are more: use --planner auto",
+                   fmt::format("exhaustive tries at most {} placements and codecs, and there are more: use --planner auto",
                                limits::kRefereeCodingsMax)};
     if (!solution && solution.error().code == ErrorCode::kInfeasible)
       return request_.question.limits.any() ? solution.error() : infeasible();
     if (!solution) return std::move(solution).error();
     left = limits::kRefereeCodingsMax;
     auto best = best_coding(used, solution->places, left, keeps);
-    if (!best) return Error{ErrorCode::kInternal, "[plan] defect: a placement has no codecs any more"};
+    if (!best) return Error{ErrorCode::kInternal, "defect: a placement has no codecs any more"};
     best->stats = std::move(solution->stats);
     return std::move(*best);
   }
@@ -275,7 +275,7 @@ class ModelProblem {
     const auto forward = solve_chain_exact(problem_, context());
     if (forward || forward.error().code != ErrorCode::kInfeasible) return earlier;
     return {ErrorCode::kInfeasible,
-            "[plan] no placement with one segment on each node meets the memory limits, and the others are too many to search "
+            "no placement with one segment on each node meets the memory limits, and the others are too many to search "
             "all: raise `memory` in the cluster file or add a node"};
   }
 
@@ -319,7 +319,7 @@ class ModelProblem {
       }
       if (route_of(problem_.places, places, answer_at).positions.size() > limits::kPlanStagesMax)
         return Error{ErrorCode::kUnsupported,
-                     fmt::format("[plan] the best route has more than {} positions: plan for latency without "
+                     fmt::format("the best route has more than {} positions: plan for latency without "
                                  "limits, or drop nodes",
                                  limits::kPlanStagesMax)};
       TIDELINE_TRY(PlanResult result, finish("labels", {.places = std::move(places),
@@ -334,7 +334,7 @@ class ModelProblem {
 
   Result<PlanResult> answer(std::string_view planner) const {
     if (planner != "auto" && planner != "labels")
-      return Error{ErrorCode::kUnsupported, fmt::format("[plan] '{}' plans only for latency: objectives, limits and "
+      return Error{ErrorCode::kUnsupported, fmt::format("'{}' plans only for latency: objectives, limits and "
                                                         "--keep-on-source are for auto, labels, exhaustive, edgent or native",
                                                         printable(planner))};
     const Question& question = request_.question;
@@ -430,7 +430,7 @@ class ModelProblem {
     if (list)
       for (const Candidate& native : *list)
         if (!native.estimate.infeasible.empty()) why += fmt::format("{}{}", why.empty() ? "" : "; ", native.estimate.infeasible);
-    return Error{ErrorCode::kInfeasible, fmt::format("[plan] no placement meets the memory limits (for everything on one node, "
+    return Error{ErrorCode::kInfeasible, fmt::format("no placement meets the memory limits (for everything on one node, "
                                                      "{}): raise `memory` in the cluster file or add a node",
                                                      why.empty() ? "it fits, but cannot be split" : why)};
   }
@@ -452,7 +452,7 @@ class ModelProblem {
       TIDELINE_TRY(PlanResult result, finish(planner, std::move(there)));
       if (!best || key(result) < key(*best)) best = std::move(result);
     }
-    if (!best) return Error{ErrorCode::kInfeasible, "[plan] no route leads to the result's destination"};
+    if (!best) return Error{ErrorCode::kInfeasible, "no route leads to the result's destination"};
     return std::move(*best);
   }
 
@@ -560,7 +560,7 @@ Result<Solution> run_solver(const Problem& problem, const SolveContext& context,
   if (planner == "auto") return solve_auto(problem, context, used);
   if (planner == "labels")
     return Error{ErrorCode::kUnsupported,
-                 "[plan] 'labels' plans a table of version 1 only with an objective or a limit: use --planner auto"};
+                 "'labels' plans a table of version 1 only with an objective or a limit: use --planner auto"};
   std::vector<std::string_view> names{"auto", "labels"};
   for (const Planner& candidate : kPlanners) {
     names.push_back(candidate.name);
@@ -568,7 +568,7 @@ Result<Solution> run_solver(const Problem& problem, const SolveContext& context,
     if (candidate.name == planner) return candidate.solve(problem, context);
   }
   const std::string_view near = nearest(planner, names);
-  return Error{ErrorCode::kNotFound, fmt::format("[plan] no planner is named '{}'{}; there are {}", printable(planner),
+  return Error{ErrorCode::kNotFound, fmt::format("no planner is named '{}'{}; there are {}", printable(planner),
                                                  near.empty() ? "" : fmt::format(", did you mean '{}'?", near), planner_names())};
 }
 
@@ -666,7 +666,7 @@ Result<PlanResult> plan_best_split(const PlanRequest& request) {
     if (split || split.error().code != ErrorCode::kInfeasible || kept < request.cost.profiles[0]->blocks.size()) return split;
     return Error{
         ErrorCode::kInfeasible,
-        "[plan] no cut is left for a split: all blocks must stay on the source to keep its input there. Leave out --split"};
+        "no cut is left for a split: all blocks must stay on the source to keep its input there. Leave out --split"};
   }
   if (model.has_codecs()) {
     auto coded = model.best_split();
@@ -677,7 +677,7 @@ Result<PlanResult> plan_best_split(const PlanRequest& request) {
   if (!is_best && !model.problem().memory.empty())
     if (auto split = model.best_split()) return split;
   if (!solution && solution.error().code == ErrorCode::kInfeasible)
-    return Error{ErrorCode::kInfeasible, "[plan] no plan with two segments meets the memory limits"};
+    return Error{ErrorCode::kInfeasible, "no plan with two segments meets the memory limits"};
   if (!solution) return solution.error();
   return model.finish(request.walks == Walks::kUpOnly ? "chain-exact" : "route", std::move(*solution));
 }
@@ -702,7 +702,7 @@ Result<std::vector<Candidate>> best_pairs(const PlanRequest& request) {
 Result<Candidate> given_candidate(const PlanRequest& request, const Plan& plan) {
   if (!plan.inner_cuts.empty())
     return Error{ErrorCode::kUnsupported,
-                 "[plan] it cuts inside blocks, which the profiles do not tell apart: `tideline run --plan` measures it"};
+                 "it cuts inside blocks, which the profiles do not tell apart: `tideline run --plan` measures it"};
   TIDELINE_TRY(const ModelProblem model, ModelProblem::make(request));
   TIDELINE_TRY(Plan complete, complete_plan(plan, *request.cost.cluster));
   TIDELINE_TRY(Estimate value, estimate(request.cost, complete));

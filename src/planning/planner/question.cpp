@@ -134,7 +134,7 @@ bool keeps(Objective objective, double value, double limit) {
   return objective == Objective::kAccuracy ? value >= limit - kLimitSlack : value <= limit + slack;
 }
 
-Error nothing_keeps_the_limits() { return Error{ErrorCode::kInfeasible, "[plan] no plan meets all limits"}; }
+Error nothing_keeps_the_limits() { return Error{ErrorCode::kInfeasible, "no plan meets all limits"}; }
 
 bool keeps_limits(const Question& question, const Values& values) {
   return std::all_of(kObjectives.begin(), kObjectives.end(), [&](Objective objective) {

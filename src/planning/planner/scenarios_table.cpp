@@ -22,7 +22,7 @@ constexpr std::size_t kHeavyDevicesMax = 8;
 // Of a graph of ops, where each plan tries them one by one.
 constexpr double kPlacementsMax = 3000;
 
-Error takes_too_long() { return Error{ErrorCode::kOverloaded, "[plan] no more plans"}; }
+Error takes_too_long() { return Error{ErrorCode::kOverloaded, "no more plans"}; }
 
 // What both versions share.
 class TableScenarios : public Scenarios {

@@ -39,7 +39,7 @@ TablePlan native_table_plan(const Table& table, std::uint32_t device) {
 
 Result<TablePlan> plan_table(const Table& table, std::string_view planner) {
   if (table.version != 1)
-    return Error{ErrorCode::kUnsupported, "[plan] a table of version 2 is planned over walks (planning/planner/table_walks.h)"};
+    return Error{ErrorCode::kUnsupported, "a table of version 2 is planned over walks (planning/planner/table_walks.h)"};
   std::string_view used = planner;
   TIDELINE_TRY(const Solution solution, run_solver(make_problem(table), context_of(table), planner, used));
   return finish(table, solution.by.empty() ? used : solution.by, solution);
@@ -54,10 +54,10 @@ Result<std::vector<TablePlan>> best_table_pairs(const Table& table) {
 }
 
 Result<TablePlan> best_table_split(const Table& table) {
-  if (!table.is_chain) return Error{ErrorCode::kUnsupported, "[plan] the best split is known for chains only"};
+  if (!table.is_chain) return Error{ErrorCode::kUnsupported, "the best split is known for chains only"};
   auto solution = solve_best_split(make_problem(table), context_of(table));
   if (!solution && solution.error().code == ErrorCode::kInfeasible)
-    return Error{ErrorCode::kInfeasible, "[plan] one op or one device cannot be split"};
+    return Error{ErrorCode::kInfeasible, "one op or one device cannot be split"};
   if (!solution) return solution.error();
   return finish(table, "split", *solution);
 }

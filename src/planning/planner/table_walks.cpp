@@ -23,19 +23,19 @@ bool counts_energy(const Table& table) {
 Status check_question(const Table& table, const Question& question) {
   if (!table.is_chain && table.exits.size() > limits::kGraphExitsMax)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[plan] of a graph of ops at most {} exits are planned, and this one has {}", limits::kGraphExitsMax,
+                 fmt::format("of a graph of ops at most {} exits are planned, and this one has {}", limits::kGraphExitsMax,
                              table.exits.size())};
   if (question.asks_for(Objective::kEnergy) && !counts_energy(table))
     return Error{ErrorCode::kInvalidArgument,
-                 "[plan] planning for energy needs power figures, but no device has any: give at least one compute_w, "
+                 "planning for energy needs power figures, but no device has any: give at least one compute_w, "
                  "transmit_w, receive_w or idle_w"};
   if (question.keep_on_source && *question.keep_on_source > table.op_count())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[plan] {} ops must stay on the source, and the table has {}",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} ops must stay on the source, and the table has {}",
                                                           *question.keep_on_source, table.op_count())};
   return {};
 }
 
-Error defect(const std::string& what) { return Error{ErrorCode::kInternal, "[plan] defect: " + what}; }
+Error defect(const std::string& what) { return Error{ErrorCode::kInternal, "defect: " + what}; }
 
 // The judge's opinion of a found walk, which must be the search's.
 Result<WalkPlan> judged(const Table& table, const Question& question, const WalkProblem& problem, const FoundWalk& found) {
@@ -86,7 +86,7 @@ bool is_exhaustive(std::string_view planner) { return planner == "exhaustive"; }
 
 Status check_planner(std::string_view planner) {
   if (planner == "auto" || planner == "labels" || is_exhaustive(planner)) return {};
-  return Error{ErrorCode::kUnsupported, fmt::format("[plan] '{}' does not support this request: objectives, limits and tables of "
+  return Error{ErrorCode::kUnsupported, fmt::format("'{}' does not support this request: objectives, limits and tables of "
                                                     "version 2 are for auto, labels or exhaustive",
                                                     printable(planner))};
 }

@@ -11,7 +11,7 @@
 namespace tideline {
 namespace {
 
-Error no_walk(std::string why) { return Error{ErrorCode::kInvalidArgument, "[table] not a walk: " + std::move(why)}; }
+Error no_walk(std::string why) { return Error{ErrorCode::kInvalidArgument, "not a walk: " + std::move(why)}; }
 
 bool is_within(const std::vector<std::uint32_t>& indices, std::size_t limit) {
   return std::all_of(indices.begin(), indices.end(), [&](std::uint32_t index) { return index < limit; });

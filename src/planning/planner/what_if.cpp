@@ -347,7 +347,7 @@ class Run {
         if (found) return std::optional(std::move(*found));
         const bool is_of_all = question.no_return != asked.no_return;
         if (is_of_all && !candidate.walk && found.error().code == ErrorCode::kUnsupported)
-          return Error{ErrorCode::kOverloaded, "[plan] too many routes"};
+          return Error{ErrorCode::kOverloaded, "too many routes"};
         return std::move(found).error();
       });
     };

@@ -97,7 +97,7 @@ std::string describe(const std::vector<LimitReport>& report) {
                                      *objective == Objective::kAccuracy ? ">=" : "<=", format_value(*objective, entry.limit)));
   }
   const bool is_each = std::any_of(report.begin(), report.end(), [](const LimitReport& entry) { return entry.is_beyond_reach; });
-  return fmt::format("[plan] no plan meets {}{}{}", fmt::join(clashing, is_each ? ", or " : " and "),
+  return fmt::format("no plan meets {}{}{}", fmt::join(clashing, is_each ? ", or " : " and "),
                      clashing.size() > 1 && !is_each ? " together" : "",
                      alone.empty() ? "" : fmt::format("; alone, the best possible is {}", fmt::join(alone, ", ")));
 }

@@ -246,11 +246,11 @@ std::vector<SampleKernel> settled_kernels(const OperatorSample& sample, const En
 Result<std::unique_ptr<Predictor>> make_predictor(const Calibration& calibration, std::string_view name) {
   if (!has_shapes_of_kernels(calibration) || !has_empty_kernels(calibration))
     return Error{ErrorCode::kInvalidArgument,
-                 "[predict] the calibration has no kernel shapes, which older builds did not record: measure it again with "
+                 "the calibration has no kernel shapes, which older builds did not record: measure it again with "
                  "`tideline calibrate`"};
   if (name == kKernelsName) return std::unique_ptr<Predictor>(std::make_unique<KernelPredictor>(calibration));
   if (name == kNeurosurgeonName) return make_neurosurgeon(calibration);
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[predict] there is no predictor '{}'; there are: {}",
+  return Error{ErrorCode::kInvalidArgument, fmt::format("there is no predictor '{}'; there are: {}",
                                                         printable(std::string(name)), fmt::join(predictor_names(), ", "))};
 }
 

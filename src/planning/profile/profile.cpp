@@ -333,7 +333,7 @@ Result<Profile> at_exit(const Profile& profile, std::string_view output) {
     return result;
   }
   return Error{ErrorCode::kNotFound,
-               fmt::format("[profile] the profile has no exit '{}'; {}", printable(output),
+               fmt::format("the profile has no exit '{}'; {}", printable(output),
                            names.empty() ? "it has none: measure again with a model.yaml that names exits"
                                          : "it has " + printable(fmt::format("{}", fmt::join(names, ", ")), 400))};
 }

@@ -14,7 +14,7 @@ constexpr double kBoundTolerance = 1e-6;
 // U is a sum of thousands of rounded terms: this much below a whole number is that number.
 constexpr double kWholeTolerance = 1e-6;
 
-Error refused(std::string message) { return Error{ErrorCode::kInvalidArgument, "[schedule] " + std::move(message)}; }
+Error refused(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 Status check_prices(const std::vector<double>& values, const char* name, std::size_t servers) {
   if (values.size() != servers)

@@ -5,7 +5,7 @@
 namespace tideline::schedule {
 namespace {
 
-Error broken(std::string message) { return Error{ErrorCode::kInvalidArgument, "[schedule] " + std::move(message)}; }
+Error broken(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 }  // namespace
 

@@ -148,7 +148,7 @@ BranchResult branch_and_bound(const Instance& instance, const CutTable& cuts, co
 Result<Schedule> run_exhaustive(const Instance& instance, std::string_view, const PolicyOptions& options) {
   if (instance.tasks.size() > limits::kExhaustiveTasksMax)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[schedule] exhaustive takes at most {} tasks, this instance has {}; use --policy price",
+                 fmt::format("exhaustive takes at most {} tasks, this instance has {}; use --policy price",
                              limits::kExhaustiveTasksMax, instance.tasks.size())};
   const CutTable cuts(instance);
   const DualResult dual = solve_dual(instance, cuts, {.threads = 1});
@@ -156,9 +156,9 @@ Result<Schedule> run_exhaustive(const Instance& instance, std::string_view, cons
   const BranchResult result =
       branch_and_bound(instance, cuts, dual.multipliers, round_by_price(instance, cuts, dual.multipliers), limits);
   if (!result.ended) {
-    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[schedule] interrupted"};
+    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     return Error{ErrorCode::kUnsupported,
-                 "[schedule] exhaustive did not finish within its time limit; raise --time-limit or use --policy price"};
+                 "exhaustive did not finish within its time limit; raise --time-limit or use --policy price"};
   }
   Schedule schedule;
   schedule.layers.resize(instance.tasks.size());

@@ -10,7 +10,7 @@ Result<Schedule> run_fixed(const Instance& instance, std::string_view argument, 
   std::uint32_t fixed = 0;
   const auto [end, code] = std::from_chars(argument.data(), argument.data() + argument.size(), fixed);
   if (code != std::errc() || end != argument.data() + argument.size() || fixed == 0)
-    return Error{ErrorCode::kInvalidArgument, "[schedule] fixed:K needs a number of layers of at least 1, such as fixed:2"};
+    return Error{ErrorCode::kInvalidArgument, "fixed:K needs a number of layers of at least 1, such as fixed:2"};
   Schedule schedule;
   schedule.layers.assign(instance.tasks.size(), 0);
   Room room(instance);

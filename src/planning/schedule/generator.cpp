@@ -133,7 +133,7 @@ std::span<const GeneratorKind> generator_kinds() {
 }
 
 Result<Instance> generate_instance(const GeneratorOptions& options) {
-  const auto invalid = [](std::string message) { return Error{ErrorCode::kInvalidArgument, "[schedule] " + std::move(message)}; };
+  const auto invalid = [](std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; };
   const auto kind = std::find_if(kKinds.begin(), kKinds.end(), [&](const Kind& k) { return k.shown.name == options.kind; });
   if (kind == kKinds.end()) {
     std::vector<std::string_view> names;

@@ -338,7 +338,7 @@ Result<Instance> parse_instance(std::string_view bytes, std::string_view name) {
   // SAX callbacks of ours do not throw; the parser itself may (out of memory inside a token).
   try {
     if (!nlohmann::json::sax_parse(json.begin(), json.end(), &reader)) {
-      if (reader.is_syntax_error()) return invalid(json_syntax_error(json, name, reader.position()));
+      if (reader.is_syntax_error()) return json_syntax_error(json, name, reader.position());
       return invalid(std::move(reader.problem));
     }
   } catch (const nlohmann::json::exception& error) {

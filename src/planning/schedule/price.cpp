@@ -221,7 +221,7 @@ Result<Schedule> run_price(const Instance& instance, std::string_view, const Pol
                  {.threads = threads,
                   .time_limit = std::chrono::duration_cast<std::chrono::nanoseconds>(options.time_limit * kDualShare),
                   .cancel = options.cancel});
-  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[schedule] interrupted before there was a schedule"};
+  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted before there was a schedule"};
   Placement placement = best_rounding(instance, cuts, dual.multipliers, threads, deadline);
   if (options.progress) options.progress(count_of(placement), 0);
 

@@ -34,7 +34,7 @@ Status read_solution(const std::string& text, CbcResult& result) {
   result.is_proven =
       status.starts_with("Optimal") || status.starts_with("Infeasible") || status.starts_with("Integer infeasible");
   if (!result.is_proven && !status.starts_with("Stopped"))
-    return Error{ErrorCode::kInternal, fmt::format("[place] cbc reports '{}'", printable(status))};
+    return Error{ErrorCode::kInternal, fmt::format("cbc reports '{}'", printable(status))};
   result.has_solution = !says("nfeasible") && !says("no integer solution");
   if (result.has_solution && result.is_proven) result.bound = std::strtod(status.c_str() + status.rfind(' '), nullptr);
   while (result.has_solution && std::getline(lines, line)) {
@@ -59,7 +59,7 @@ Result<CbcRun> run_cbc(const std::string& input, const std::string& output, doub
   if (!output.empty()) words.insert(words.end(), {"solution", output});
   auto process = Process::start({.words = std::move(words), .pipe_output = true, .input = ""});
   if (!process && process.error().code == ErrorCode::kNotFound)
-    return Error{ErrorCode::kUnsupported, "[place] the exact method needs the program cbc: install the package coinor-cbc"};
+    return Error{ErrorCode::kUnsupported, "the exact method needs the program cbc: install the package coinor-cbc"};
   if (!process) return process.error();
   // It looks at its clock only between steps, and a busy machine gives it less than one processor.
   const SteadyTime deadline =
@@ -105,7 +105,7 @@ Result<CbcResult> solve_with_cbc(const Programme& programme, double seconds, con
   TIDELINE_TRY(const CbcRun log_only, run_cbc(input, "", seconds, cancel));
   if (log_only.is_infeasible) return CbcResult{.is_proven = true};
   return Error{ErrorCode::kInternal,
-               fmt::format("[place] cbc gave no solution ({})", run.failure.empty() ? "it wrote no file" : run.failure)};
+               fmt::format("cbc gave no solution ({})", run.failure.empty() ? "it wrote no file" : run.failure)};
 }
 
 }  // namespace tideline::placement

@@ -47,9 +47,9 @@ class PathSearch {
     }
     std::vector<std::vector<PathSums>> settled(cluster_.nodes.size());
     for (add({.node = question_.from}); !queue_.empty();) {
-      if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[place] interrupted"};
+      if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       if (labels_.size() > kPathLabelsMax || comparisons_ > kComparisonsMax)
-        return Error{ErrorCode::kOverloaded, "[place] too many paths are about equally good: tighten or remove a limit"};
+        return Error{ErrorCode::kOverloaded, "too many paths are about equally good: tighten or remove a limit"};
       const std::size_t index = queue_.top().second;
       queue_.pop();
       const PathLabel label = labels_[index];
@@ -74,7 +74,7 @@ class PathSearch {
   };
 
   Error none(std::string_view why) const {
-    return {ErrorCode::kInfeasible, fmt::format("[place] no path from '{}' to '{}' {}", cluster_.nodes[question_.from].name,
+    return {ErrorCode::kInfeasible, fmt::format("no path from '{}' to '{}' {}", cluster_.nodes[question_.from].name,
                                                 cluster_.nodes[question_.to].name, why)};
   }
   PathSums sums_of(const Arc& arc) const {

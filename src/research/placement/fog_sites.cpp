@@ -35,14 +35,14 @@ Result<Coverage> coverage_of(const Cluster& topology, const Network& network, co
                     std::vector<std::vector<std::size_t>>(network.size()), std::vector<double>(network.size(), 1)};
   coverage.capacity = question.devices_max > 0 ? question.devices_max : coverage.devices.size();
   if (coverage.devices.empty() || coverage.sites.empty())
-    return Error{ErrorCode::kInvalidArgument, "[place] the topology needs nodes of the tier device, and sites of the tier edge"};
+    return Error{ErrorCode::kInvalidArgument, "the topology needs nodes of the tier device, and sites of the tier edge"};
   const Node& first = topology.nodes[coverage.sites.front()];
   for (const std::size_t site : coverage.sites) {
     const Node& node = topology.nodes[site];
     if (node.price.has_value() != first.price.has_value())
       return Error{
           ErrorCode::kInvalidArgument,
-          fmt::format("[place] only one of the sites '{}' and '{}' has a price: give one to all or none", first.name, node.name)};
+          fmt::format("only one of the sites '{}' and '{}' has a price: give one to all or none", first.name, node.name)};
     if (node.price) coverage.cost[site] = *node.price * cores_of(node);
   }
   for (const std::size_t device : coverage.devices) {
@@ -57,7 +57,7 @@ Result<Coverage> coverage_of(const Cluster& topology, const Network& network, co
       return Error{
           ErrorCode::kInfeasible,
           fmt::format(
-              "[place] no site is within the delay of {} of '{}': {}", format_millis(question.delay), topology.nodes[device].name,
+              "no site is within the delay of {} of '{}': {}", format_millis(question.delay), topology.nodes[device].name,
               std::isinf(nearest) ? "no links lead to one" : "the nearest is " + format_millis(Millis(nearest)) + " away")};
     for (const std::size_t site : sites) coverage.in_reach[site].push_back(device);
   }
@@ -163,7 +163,7 @@ Result<FogSites> greedy_fog_sites(const Cluster& topology, const Network& networ
   }
   if (const auto device = matching.unserved())
     return Error{ErrorCode::kInfeasible,
-                 fmt::format("[place] with at most {} devices for each fog node, no site near '{}' has room for it",
+                 fmt::format("with at most {} devices for each fog node, no site near '{}' has room for it",
                              coverage.capacity, topology.nodes[*device].name)};
   return matching.result();
 }

@@ -22,7 +22,7 @@ constexpr std::size_t kExactVariablesMax = 500'000;
 constexpr std::size_t kViolationsNamed = 3;
 constexpr double kBoundTolerance = 1e-6;
 
-Error no_placement(std::string_view why) { return {ErrorCode::kInfeasible, fmt::format("[place] no placement exists: {}", why)}; }
+Error no_placement(std::string_view why) { return {ErrorCode::kInfeasible, fmt::format("no placement exists: {}", why)}; }
 
 Placed judged(const Problem& problem, const Solution& found, Method method) {
   const Solution solution = without_needless_detours(problem, found);
@@ -65,7 +65,7 @@ Error infeasible(const Placed& closest, bool is_proven) {
       "the closest one breaks {}{}", fmt::join(std::span(all).first(std::min(all.size(), kViolationsNamed)), "; and "),
       all.size() > kViolationsNamed ? fmt::format("; and {} more", all.size() - kViolationsNamed) : "");
   if (is_proven) return no_placement(broken);
-  return {ErrorCode::kInfeasible, "[place] no placement was found, though one may exist: " + broken};
+  return {ErrorCode::kInfeasible, "no placement was found, though one may exist: " + broken};
 }
 
 Placed search_placement(const Problem& problem, const PlaceOptions& options, const Control& control) {
@@ -104,7 +104,7 @@ Result<Placed> place(const Application& application, const Cluster& cluster, con
   const bool is_exact = options.method == Method::kExact;
   if (is_exact && variables > kExactVariablesMax)
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[place] the exact programme has {} variables, and the limit is {}: use the heuristic", variables,
+                 fmt::format("the exact programme has {} variables, and the limit is {}: use the heuristic", variables,
                              kExactVariablesMax)};
   std::optional<Placed> best;
   double bound = 0;
@@ -131,11 +131,11 @@ Result<Placed> place(const Application& application, const Cluster& cluster, con
         exact && exact->solution ? std::optional(judged(problem, *exact->solution, Method::kExact)) : std::nullopt;
     if (is_feasible(solved) && (!is_feasible(best) || solved->objective < best->objective)) best = solved;
     if (!best && !has_none && !solved)
-      return Error{ErrorCode::kOverloaded, "[place] CBC found no placement in its time: raise --time, or use the heuristic"};
+      return Error{ErrorCode::kOverloaded, "CBC found no placement in its time: raise --time, or use the heuristic"};
   }
   // For the constraint to name.
   if (!best) best = search_placement(problem, options, control);
-  if (control.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[place] interrupted"};
+  if (control.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   const bool has_choice = problem.network.has_alternatives() ||
                           std::ranges::any_of(problem.candidates, [](const auto& nodes) { return nodes.size() > 1; });
   if (!is_feasible(best)) return infeasible(*best, has_none || !has_choice || std::isinf(least_possible(problem, kTraffic)));

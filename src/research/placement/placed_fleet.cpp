@@ -55,7 +55,7 @@ Status check_runs_as_fleet(const Application& application) {
   for (const std::size_t index : topological_order(application)) {
     const Operator& op = operators[index];
     const auto refuse = [&](std::string_view why) {
-      return Error{ErrorCode::kUnsupported, fmt::format("[place] a fleet cannot run '{}': {}", op.name, why)};
+      return Error{ErrorCode::kUnsupported, fmt::format("a fleet cannot run '{}': {}", op.name, why)};
     };
     if (!op.model && (op.cores > 0 || op.time > Millis(0))) return refuse("it has cores or a time, but no `model`");
     if (!op.model) continue;
@@ -70,7 +70,7 @@ Status check_runs_as_fleet(const Application& application) {
     is_followed[before] = true;
   }
   if (std::ranges::none_of(operators, [](const Operator& op) { return op.model.has_value(); }))
-    return Error{ErrorCode::kUnsupported, "[place] a fleet needs an operator with a `model`"};
+    return Error{ErrorCode::kUnsupported, "a fleet needs an operator with a `model`"};
   return {};
 }
 

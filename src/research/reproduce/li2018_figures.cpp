@@ -168,7 +168,7 @@ Result<Figure> fig4a(const FigureOptions& options) {
   for (const Run& run : runs) {
     for (FigureSeries& series : figure.series) set_of(series, run.held_out).emplace_back();
     for (const double servers : figure.x) {
-      if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[sim] interrupted"};
+      if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       TIDELINE_TRY(const Instance instance, c2(options, static_cast<std::uint32_t>(servers), options.tasks, run.seed));
       double bound = 0;
       for (FigureSeries& series : figure.series) {
@@ -215,7 +215,7 @@ Result<Figure> fig4b(const FigureOptions& options) {
     const Instance instance = slice_tasks(both, 0, options.tasks);
     const Instance history = slice_tasks(both, options.tasks, options.tasks);
     for (FigureSeries& series : figure.series) {
-      if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[sim] interrupted"};
+      if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       std::vector<double>& values = set_of(series, run.held_out).emplace_back();
       if (series.policy == kBoundName) {
         for (const double n : figure.x)
@@ -258,14 +258,14 @@ Result<Figure> reproduce_figure(std::string_view name, const FigureOptions& opti
     for (const FigureEntry& known : kFigures) names.push_back(known.name);
     const std::string_view meant = nearest(name, names);
     return Error{ErrorCode::kNotFound,
-                 fmt::format("[sim] no figure is called '{}'; there are {} and {}{}", printable(name), names[0], names[1],
+                 fmt::format("no figure is called '{}'; there are {} and {}{}", printable(name), names[0], names[1],
                              meant.empty() ? "" : fmt::format(" (did you mean {}?)", meant))};
   }
   if (options.held_out_seeds == 0 || options.held_out_seeds > kHeldOutSeedsMax || options.tuning_seeds > kTuningSeedsMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[sim] there are 1 to {} held-out seeds and 0 to {} tuning seeds",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("there are 1 to {} held-out seeds and 0 to {} tuning seeds",
                                                           kHeldOutSeedsMax, kTuningSeedsMax)};
   if (options.tasks < kFig4bStep)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[sim] at least {} tasks are needed", kFig4bStep)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("at least {} tasks are needed", kFig4bStep)};
   return entry->reproduce(options);
 }
 

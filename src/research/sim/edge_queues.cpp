@@ -211,7 +211,7 @@ class ServerRun {
 };
 
 Status check(const Instance& instance, const std::vector<std::uint32_t>& layers, const SimulateOptions& options) {
-  const auto bad = [](std::string message) { return Error{ErrorCode::kInvalidArgument, "[sim] " + std::move(message)}; };
+  const auto bad = [](std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; };
   if (layers.size() != instance.tasks.size())
     return bad(fmt::format("the schedule has {} tasks and the instance {}: they do not belong together", layers.size(),
                            instance.tasks.size()));
@@ -312,7 +312,7 @@ Result<SimulatedLatencies> simulate_edge(const Instance& instance, const std::ve
     if (layers[j] > 0) totals[j].latencies.reserve(std::uint64_t{instance.tasks[j].touch_count} * result.requests);
   }
   for (std::size_t i = 0; i < streams.size(); ++i) {
-    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[sim] interrupted"};
+    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     double compute_load = 0;
     double link_load = 0;
     for (const Stream& stream : streams[i]) {

@@ -19,7 +19,7 @@ constexpr double kNever = std::numeric_limits<double>::infinity();
 constexpr double kNothing = 1e-6;
 constexpr double kRounding = 1e-14;
 
-Error invalid(const char* what) { return Error{ErrorCode::kInvalidArgument, std::string("[simulate] ") + what}; }
+Error invalid(const char* what) { return Error{ErrorCode::kInvalidArgument, std::string(what)}; }
 
 bool is_amount(double value) { return std::isfinite(value) && value >= 0; }
 
@@ -126,7 +126,7 @@ class Simulation {
     for (std::size_t s = 0; s < site_.streams.size(); ++s)
       if (site_.streams[s].first_s < site_.duration_s) later(site_.streams[s].first_s, Event::kArises, s);
     for (std::uint64_t events = 0; !events_.empty(); ++events) {
-      if (events % 4096 == 0 && site_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[simulate] interrupted"};
+      if (events % 4096 == 0 && site_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       const Event event = events_.top();
       events_.pop();
       now_ = event.at;

@@ -26,7 +26,7 @@ constexpr std::size_t kSamplesMax = 1024;
 
 Nanos nanos_of(Millis time) { return std::chrono::duration_cast<Nanos>(time); }
 
-Error no_thread() { return {ErrorCode::kOverloaded, "[adapt] out of memory or threads"}; }
+Error no_thread() { return {ErrorCode::kOverloaded, "out of memory or threads"}; }
 
 std::string log_prefix(const AdaptiveOptions& options) { return options.name.empty() ? "" : options.name + ": "; }
 

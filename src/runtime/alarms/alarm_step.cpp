@@ -141,7 +141,7 @@ Status AlarmStep::start() {
       while (!stopped_.wait_for(kTickPeriod)) guarded("checking for silent sources", [this] { tick(); });
     });
   } catch (const std::system_error& failure) {
-    return Error{ErrorCode::kOverloaded, fmt::format("[events] cannot start a thread for alarms: {}", failure.what())};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot start a thread for alarms: {}", failure.what())};
   }
   return {};
 }

@@ -70,7 +70,7 @@ void block_sigpipe() {
 // `settings` has the expanded address, `shown` is of the written one.
 Status check(const CameraSettings& settings, const std::string& shown) {
   const auto wrong = [&](std::string_view what) {
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[camera] '{}': {}", shown, what)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}': {}", shown, what)};
   };
   if (settings.address.size() > limits::kCameraAddressBytesMax)
     return wrong(fmt::format("an address has at most {} bytes", limits::kCameraAddressBytesMax));
@@ -95,7 +95,7 @@ Status check(const CameraSettings& settings, const std::string& shown) {
   std::error_code missing;
   if (std::filesystem::is_regular_file(settings.address, missing)) return {};
   return Error{ErrorCode::kNotFound,
-               fmt::format("[camera] there is no {}file '{}'{}", settings.sound ? "" : "video ", shown,
+               fmt::format("there is no {}file '{}'{}", settings.sound ? "" : "video ", shown,
                            looks_like_url(settings.address) ? "; a camera address begins with rtsp:// or http://" : "")};
 }
 
@@ -130,14 +130,14 @@ class Camera::Reader {
     TIDELINE_TRY(std::string program, camera_program());
     Descriptor wake(::eventfd(0, EFD_CLOEXEC));
     if (!wake || is_reserved_descriptor(wake.get()))
-      return Error{ErrorCode::kOverloaded, "[camera] cannot open a file descriptor for the camera: " + open_file_limit_text(),
+      return Error{ErrorCode::kOverloaded, "cannot open a file descriptor for the camera: " + open_file_limit_text(),
                    ErrorReason::kOpenFileLimit};
     std::unique_ptr<Reader> reader(new Reader(std::move(settings), std::move(shown), std::move(program), std::move(wake)));
     reader->listener_ = listener;
     try {
       reader->thread_ = std::thread([raw = reader.get()] { raw->run(); });
     } catch (const std::system_error&) {
-      return Error{ErrorCode::kOverloaded, "[camera] cannot start a thread for the camera"};
+      return Error{ErrorCode::kOverloaded, "cannot start a thread for the camera"};
     }
     return reader;
   }
@@ -263,9 +263,9 @@ class Camera::Reader {
     const std::string trouble = state().trouble;
     if (std::exchange(was_away_, !trouble.empty()) == !trouble.empty()) return;
     if (was_away_)
-      log(LogLevel::kWarning, fmt::format("[camera] no {} from {}", settings_.sound ? "sound" : "frames", trouble));
+      log(LogLevel::kWarning, fmt::format("no {} from {}", settings_.sound ? "sound" : "frames", trouble));
     else
-      log(LogLevel::kInfo, fmt::format("[camera] {} delivers {} again", shown_, settings_.sound ? "sound" : "frames"));
+      log(LogLevel::kInfo, fmt::format("{} delivers {} again", shown_, settings_.sound ? "sound" : "frames"));
   }
 
   // One life of the program.
@@ -385,7 +385,7 @@ class Camera::Reader {
   void take_in(Message message) {
     if (message.kind == Message::Kind::kFrame || message.kind == Message::Kind::kHead) weigh_scaled_frames(message.bytes);
     if (message.kind == Message::Kind::kNote)
-      log(LogLevel::kWarning, fmt::format("[camera] {}: {}", shown_, terminal_safe(message.bytes)));
+      log(LogLevel::kWarning, fmt::format("{}: {}", shown_, terminal_safe(message.bytes)));
     const std::lock_guard lock(mutex_);
     switch (message.kind) {
       case Message::Kind::kBetween: (void)video_.add(std::move(message.bytes), false, message.number); return;

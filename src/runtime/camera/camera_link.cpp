@@ -48,7 +48,7 @@ int content_of(const CameraSettings& settings) {
   return settings.video ? kVideoPieces : kPictures;
 }
 
-Error damaged() { return {ErrorCode::kCorrupt, "[camera] the camera process sent an invalid message"}; }
+Error damaged() { return {ErrorCode::kCorrupt, "the camera process sent an invalid message"}; }
 
 template <typename T>
 bool take_number(std::string_view& line, T& value) {
@@ -79,7 +79,7 @@ Result<CameraSettings> parse_settings(std::string_view text) {
       (line.empty() || parse_hwaccel(line) || (is_sound(content) && take_number(line, settings.channel) && line.empty())) &&
       settings.rate_hz >= 0 && settings.rate_hz <= limits::kCameraRateMax && timeout_ms > 0 &&
       std::chrono::milliseconds(timeout_ms) <= limits::kSourceTimeoutMax;
-  if (!is_good) return Error{ErrorCode::kInvalidArgument, "[camera] expected settings as `tideline` writes them"};
+  if (!is_good) return Error{ErrorCode::kInvalidArgument, "expected settings as `tideline` writes them"};
   settings.key_frames = key_frames != 0;
   settings.video = content == kVideoPieces || content == kVideoPiecesAtOnce;
   settings.sound = is_sound(content);
@@ -103,7 +103,7 @@ std::string demand_text(const FrameDemand& demand) {
 }
 
 Result<FrameDemand> parse_demand(std::string_view text) {
-  const Error invalid{ErrorCode::kInvalidArgument, "[camera] expected a demand as `tideline` writes it"};
+  const Error invalid{ErrorCode::kInvalidArgument, "expected a demand as `tideline` writes it"};
   if (!text.starts_with('0') && !text.starts_with('1')) return invalid;
   FrameDemand demand{.whole = text.front() == '1'};
   for (text.remove_prefix(1); !text.empty();) {

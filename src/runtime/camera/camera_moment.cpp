@@ -29,7 +29,7 @@ std::string write_camera_moment(const CameraMoment& moment) {
 }
 
 Result<CameraMoment> parse_camera_moment(std::string_view bytes) {
-  const Error wrong{ErrorCode::kCorrupt, "[camera] expected an image or a reference to a camera frame"};
+  const Error wrong{ErrorCode::kCorrupt, "expected an image or a reference to a camera frame"};
   if (!is_camera_moment(bytes)) return wrong;
   std::string_view rest = bytes.substr(kMomentWord.size());
   CameraMoment moment{.camera = std::string(take_word(rest))};

@@ -23,20 +23,20 @@ constexpr int kCoderPipeBytes = 256 << 10;
 // Until the descriptor can be read or written.
 Status await(int descriptor, short what, SteadyTime deadline, const CancelToken& cancel) {
   while (true) {
-    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[camera] the client cancelled the request during video coding"};
+    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request during video coding"};
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
     if (left.count() <= 0)
-      return Error{ErrorCode::kDeadlineExceeded, "[camera] video coding took longer than the deadline allows"};
+      return Error{ErrorCode::kDeadlineExceeded, "video coding took longer than the deadline allows"};
     pollfd watched{descriptor, what, 0};
     const int ready = ::poll(&watched, 1, static_cast<int>(std::min(left, kAskWhetherOver).count()));
     if (ready > 0) return {};
-    if (ready < 0 && errno != EINTR) return Error{ErrorCode::kInternal, "[camera] cannot wait for the video coder"};
+    if (ready < 0 && errno != EINTR) return Error{ErrorCode::kInternal, "cannot wait for the video coder"};
   }
 }
 
 Result<Message> exchange_with(Process& program, std::string_view head, std::string_view body, SteadyTime deadline,
                               const CancelToken& cancel) {
-  const Error ended{ErrorCode::kOverloaded, "[camera] the video coder process has exited"};
+  const Error ended{ErrorCode::kOverloaded, "the video coder process has exited"};
   std::array<char, 4> length{};
   put(length.data(), static_cast<std::uint32_t>(head.size() + body.size()));
   for (std::string_view rest : {std::string_view(length.data(), length.size()), head, body})

@@ -30,7 +30,7 @@ constexpr std::size_t kStrayMax = 32;
 constexpr int kTriesMax = 16;
 constexpr const char* kBreaksOff = "a frame is truncated by the start of the next one";
 
-Error broken(std::string what) { return {ErrorCode::kCorrupt, "[frames] " + std::move(what)}; }
+Error broken(std::string what) { return {ErrorCode::kCorrupt, std::move(what)}; }
 
 std::size_t number_at(std::string_view bytes, std::size_t at) { return static_cast<unsigned char>(bytes[at]); }
 
@@ -125,7 +125,7 @@ std::optional<FrameCutter::Cut> FrameCutter::next() {
     auto end = find_end();
     // What is promised counts before it has come.
     if (end && std::max(end->value_or(0), at_) > frame_bytes_max_)
-      end = Error{ErrorCode::kOverloaded, fmt::format("[frames] a frame is larger than {}", format_bytes(frame_bytes_max_))};
+      end = Error{ErrorCode::kOverloaded, fmt::format("a frame is larger than {}", format_bytes(frame_bytes_max_))};
     if (end && !*end && is_over_) {
       // Of pixels there may be enough.
       if (in_scan_)

@@ -16,7 +16,7 @@ Result<std::string> camera_program() {
   std::string program = (self.parent_path() / "tideline-camera").string();
   if (unresolved || ::access(program.c_str(), X_OK) != 0)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[camera] this installation has no camera support: there is no tideline-camera beside {}; build it "
+                 fmt::format("this installation has no camera support: there is no tideline-camera beside {}; build it "
                              "with -DTIDELINE_CAMERAS=ON, which needs FFmpeg's libraries (tools/setup)",
                              printable(self.filename().string()))};
   return program;

@@ -1,6 +1,6 @@
 #include "runtime/camera/scaled_video.h"
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 
 namespace tideline::camera {
@@ -25,7 +25,7 @@ bool is_video_packet(std::string_view bytes) { return PacketRun::is_packet(bytes
 Result<CodedFrame> ScaledVideo::ask(const CodingRequest& request, std::string_view body) {
   TIDELINE_TRY(Message reply, program_.ask({reinterpret_cast<const char*>(&request), sizeof request}, body,
                                            std::chrono::steady_clock::now() + kCodingTimeout, {}));
-  if (reply.kind != Message::Kind::kCoded) return Error{ErrorCode::kCorrupt, "[camera] " + printable(reply.bytes, 200)};
+  if (reply.kind != Message::Kind::kCoded) return Error{ErrorCode::kCorrupt, printable(reply.bytes, 200)};
   return CodedFrame{std::move(reply.bytes), std::min<Nanos>(Nanos(reply.number), kCodingTimeout)};
 }
 
@@ -52,14 +52,14 @@ Result<CodedFrame> ScaledVideo::encode(std::span<const std::int64_t> shape, std:
 }
 
 Result<CodedFrame> ScaledVideo::decode(std::span<const std::int64_t> shape, std::string_view packet) {
-  if (!is_video_packet(packet)) return Error{ErrorCode::kCorrupt, "[camera] expected a packet of scaled video"};
+  if (!is_video_packet(packet)) return Error{ErrorCode::kCorrupt, "expected a packet of scaled video"};
   TIDELINE_TRY(const PacketRun::Position position, run_.begin_decoding(packet));
   CodingRequest request = request_for(CodingRequest::Action::kDecode, shape);
   request.starts_run = position.is_key() ? 1 : 0;
   Result<CodedFrame> frame = ask(request, packet.substr(PacketRun::kHeadBytes));
   if (!frame) return frame.error().code == ErrorCode::kOverloaded ? video_gap(frame.error().message) : frame.error();
   if (frame->bytes.size() != request.image_bytes())
-    return Error{ErrorCode::kCorrupt, "[camera] a decoded frame has the wrong size"};
+    return Error{ErrorCode::kCorrupt, "a decoded frame has the wrong size"};
   run_.finish(position);
   return frame;
 }

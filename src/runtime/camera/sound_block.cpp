@@ -18,7 +18,7 @@ std::string sound_bytes(const SoundBlock& block) {
 }
 
 Result<SoundBlock> parse_sound(std::string_view bytes, std::int64_t taken_ms) {
-  const auto invalid = [] { return Error{ErrorCode::kCorrupt, "[camera] the camera process sent invalid sound"}; };
+  const auto invalid = [] { return Error{ErrorCode::kCorrupt, "the camera process sent invalid sound"}; };
   // Up to the year 10000, so that sums of times cannot overflow.
   constexpr std::int64_t kTakenMsMax = 253'402'300'800'000;
   if (bytes.size() <= kSoundHeadBytes || bytes.size() > kSoundMessageBytesMax ||

@@ -18,17 +18,17 @@ Status VideoDecoder::check() {
   TIDELINE_TRY(const std::string program, camera_program());
   const auto said = run_program({program, "--version"}, std::chrono::steady_clock::now() + kStart);
   if (said) return {};
-  return Error{ErrorCode::kUnsupported, fmt::format("[camera] {}", kNeedsLibraries)};
+  return Error{ErrorCode::kUnsupported, std::string(kNeedsLibraries)};
 }
 
 Result<std::string> VideoDecoder::picture(std::string_view piece, SteadyTime deadline, const CancelToken& cancel) {
   // Before anything starts for it.
   TIDELINE_TRY(const VideoPiece checked, parse_video_piece(piece));
-  const Error lost{ErrorCode::kOverloaded, "[camera] earlier frames are missing: decoding resumes at the next key frame"};
+  const Error lost{ErrorCode::kOverloaded, "earlier frames are missing: decoding resumes at the next key frame"};
   if (!checked.begins_anew && next_ != checked.first) return lost;
   next_.reset();
   TIDELINE_TRY(Message reply, program_.ask({}, piece, deadline, cancel));
-  if (reply.kind != Message::Kind::kFrame) return Error{ErrorCode::kCorrupt, fmt::format("[camera] {}", printable(reply.bytes))};
+  if (reply.kind != Message::Kind::kFrame) return Error{ErrorCode::kCorrupt, printable(reply.bytes)};
   next_ = checked.first + checked.frames.size();
   return std::move(reply.bytes);
 }

@@ -11,7 +11,7 @@ constexpr std::string_view kMagic("TLVIDEO\x01", 8);
 constexpr std::size_t kCodecAt = 8, kAnewAt = 9, kZeroAt = 10, kFramesAt = 12, kFirstAt = 16, kWidthAt = 24, kHeightAt = 28,
                       kSetupAt = 32, kPieceHeadBytes = 36;
 
-Error no_piece() { return {ErrorCode::kCorrupt, "[camera] the camera's video data is invalid"}; }
+Error no_piece() { return {ErrorCode::kCorrupt, "the camera's video data is invalid"}; }
 
 // The next bytes, behind their length.
 bool take_bytes(std::string_view& rest, std::size_t length, std::string_view& into) {

@@ -88,7 +88,7 @@ Result<std::optional<Message>> next_message(Process& child, MessageReader& reade
 
 Result<std::size_t> sample_video(const std::string& file, std::size_t most, const std::string& folder, const Control& control) {
   if (std::error_code missing; !std::filesystem::is_regular_file(file, missing) || file.find('\n') != std::string::npos)
-    return Error{ErrorCode::kNotFound, fmt::format("[camera] there is no video file '{}'", printable(file, 400))};
+    return Error{ErrorCode::kNotFound, fmt::format("there is no video file '{}'", printable(file, 400))};
   TIDELINE_TRY(const std::string program, camera_program());
   TIDELINE_TRY(Process child, Process::start({.words = {program, "--sample", std::to_string(most)},
                                               .pipe_output = true,
@@ -102,7 +102,7 @@ Result<std::size_t> sample_video(const std::string& file, std::size_t most, cons
       const ProcessEnd end = child.end(std::chrono::seconds(1));
       if (end.exit_code == kNoLibraries) return Error{ErrorCode::kUnsupported, kNeedsLibraries};
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[camera] '{}': the camera process ended with {}", printable(file, 400), to_string(end))};
+                   fmt::format("'{}': the camera process ended with {}", printable(file, 400), to_string(end))};
     }
     if (message->kind == Message::Kind::kEnd) break;
     if (message->kind == Message::Kind::kTrouble || message->kind == Message::Kind::kDamage)
@@ -113,7 +113,7 @@ Result<std::size_t> sample_video(const std::string& file, std::size_t most, cons
   }
   frames.trim();
   if (frames.size() == 0)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[camera] '{}': {}", printable(file, 400), trouble)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}': {}", printable(file, 400), trouble)};
   return frames.size();
 }
 

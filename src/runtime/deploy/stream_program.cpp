@@ -28,7 +28,7 @@ Opened as_executor(Result<Pointer> opened) {
 Opened install_locally(const wire::StartStream& plan, const StreamCaller& caller, const CancelToken& cancel) {
   if (plan.parts.size() != 1 || plan.parts.front().program.stages.empty() || !plan.fallback_parts.empty() ||
       !plan.endings.empty())
-    return Error{ErrorCode::kInvalidArgument, "[streams] this part of the task must run on the camera's node, without exits"};
+    return Error{ErrorCode::kInvalidArgument, "this part of the task must run on the camera's node, without exits"};
   return install_plan(plan, {caller.transport, caller.node, caller.address, caller.owner}, cancel);
 }
 
@@ -99,11 +99,11 @@ Result<StreamProgram> StreamProgram::read(const wire::StartStream& request, std:
     return cut.second.plan.outputs != request.outputs || !cut.second.plan.endings.empty();
   };
   if (task.dispatch && std::ranges::any_of(task.dispatch->cuts, has_other_outputs))
-    return Error{ErrorCode::kInvalidArgument, "[streams] a cut of the task does not match its outputs"};
+    return Error{ErrorCode::kInvalidArgument, "a cut of the task does not match its outputs"};
   std::set<std::size_t> used{position};
   for (const std::size_t input : task.state)
     if (input >= values.size() || !used.insert(input).second)
-      return Error{ErrorCode::kInvalidArgument, "[streams] the task's state does not match its inputs"};
+      return Error{ErrorCode::kInvalidArgument, "the task's state does not match its inputs"};
   return StreamProgram{task, {.values = share_inputs(std::move(values)), .position = position, .signal = task.signal}};
 }
 
@@ -129,7 +129,7 @@ Result<std::shared_ptr<StreamBudget>> StreamProgram::keep_budget(std::shared_ptr
                                                                  const StreamCaller& caller, const CancelToken& cancel) const {
   if (budget.rules.signature.image_input != inputs.position || budget.exact.outputs.size() != request.outputs.size() ||
       !request.endings.empty())
-    return Error{ErrorCode::kInvalidArgument, "[streams] the task's accuracy budget does not match its inputs and outputs"};
+    return Error{ErrorCode::kInvalidArgument, "the task's accuracy budget does not match its inputs and outputs"};
   if (!present || !present->can_serve(budget, caller)) {
     TIDELINE_TRY(const auto exact, install_locally(budget.exact, caller, cancel));
     present = std::make_shared<StreamBudget>(budget, exact, caller, request.task);

@@ -49,7 +49,7 @@ Result<Cluster> cluster_of(const std::string& node, const Address& address, cons
                       .host = next.host,
                       .port = next.port};
       const auto is_there = [&](const Link& other) { return other.from == link.from && other.to == link.to; };
-      if (from == to) return Error{ErrorCode::kInvalidArgument, "[streams] the plan has a route that leads nowhere"};
+      if (from == to) return Error{ErrorCode::kInvalidArgument, "the plan has a route that leads nowhere"};
       if (std::none_of(cluster.links.begin(), cluster.links.end(), is_there)) cluster.links.push_back(link);
       from = to;
     }

@@ -70,7 +70,7 @@ bool DispatchExecutor::report(const Attempt& attempt, Result<InferResponse>& out
   fail(route.id);
   lock.unlock();
   if (code == ErrorCode::kCancelled)
-    outcome = Error{ErrorCode::kDisconnected, "[adapt] a node or a link on the request's route is down"};
+    outcome = Error{ErrorCode::kDisconnected, "a node or a link on the request's route is down"};
   if (options_.on_failure) options_.on_failure(route, outcome.error());
   return true;
 }

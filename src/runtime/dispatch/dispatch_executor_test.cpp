@@ -1,6 +1,6 @@
 // Goal: which requests are retried, and on which route. Method: executors that fail or hang on demand.
 #include "runtime/dispatch/dispatch_executor.h"
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 
 #include <array>
 #include <atomic>

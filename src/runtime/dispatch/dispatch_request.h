@@ -145,7 +145,7 @@ class DispatchHub::Request final : public Executor::Pending {
       const bool has_route = !owner_.usable_.empty() && (first_route_ || owner_.contract_.may_drop);
       const Millis route_due = running_ > 0 || has_route ? Millis::max() : timeout_from_ + timeout();
       if (now >= route_due) {
-        fail({ErrorCode::kDisconnected, fmt::format("[adapt] no route was available before the request's timeout{}",
+        fail({ErrorCode::kDisconnected, fmt::format("no route was available before the request's timeout{}",
                                                     last_error_ ? ": " + last_error_->message : "")});
         continue;
       }

@@ -19,7 +19,7 @@ constexpr int kBudgetOptionsMax = 256;
 constexpr std::uint32_t kFollowedFramesMax = 64;
 
 Error invalid_budget(std::string_view what) {
-  return {ErrorCode::kInvalidArgument, "[streams] the task's accuracy budget has " + std::string(what)};
+  return {ErrorCode::kInvalidArgument, "the task's accuracy budget has " + std::string(what)};
 }
 
 // Also false for NaN.

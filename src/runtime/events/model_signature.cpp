@@ -23,7 +23,7 @@ std::vector<ModelSignature::Output> outputs_of(const Chain& chain) {
 }
 
 Error damaged_signature(std::string_view why) {
-  return {ErrorCode::kInvalidArgument, fmt::format("[events] the model signature is damaged: {}", printable(why, 200))};
+  return {ErrorCode::kInvalidArgument, fmt::format("the model signature is damaged: {}", printable(why, 200))};
 }
 
 // Throws what the JSON library throws.

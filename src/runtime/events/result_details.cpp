@@ -206,7 +206,7 @@ Result<SampledFrame> read_result_details(std::span<const std::byte> bytes, Frame
   proto::ResultDetails message;
   if (bytes.size() > kResultDetailsBytesMax || !message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
       !std::isfinite(message.position_ms()) || !(std::abs(message.followed_age_ms()) <= kFollowedAgeMsMax))
-    return Error{ErrorCode::kCorrupt, "[events] the details of a stored result are damaged or too large"};
+    return Error{ErrorCode::kCorrupt, "the details of a stored result are damaged or too large"};
   frame.source = message.sensor();
   frame.file = message.file();
   frame.id = message.id();

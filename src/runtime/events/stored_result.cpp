@@ -25,7 +25,7 @@ std::int64_t row_width_of(OutputKind kind) {
   return kind == OutputKind::kTextBoxes ? 9 : 0;
 }
 
-Error unexpected_result(std::string_view what) { return {ErrorCode::kCorrupt, fmt::format("[events] a stored result {}", what)}; }
+Error unexpected_result(std::string_view what) { return {ErrorCode::kCorrupt, fmt::format("a stored result {}", what)}; }
 
 // A signature knows its gates by the names that name_of() gives them.
 bool is_feature_cache(const std::string& gate) { return gate.starts_with("cache features at "); }

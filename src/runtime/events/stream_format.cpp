@@ -25,7 +25,7 @@ Result<StreamFormat> parse_stream_format(std::string_view text) {
   const nlohmann::json json = nlohmann::json::parse(text, nullptr, false);
   const auto tracking = json.find("tracking");
   if (tracking == json.end()) return format;
-  if (!tracking->is_string()) return Error{ErrorCode::kInvalidArgument, "[events] a stream's zones must be text"};
+  if (!tracking->is_string()) return Error{ErrorCode::kInvalidArgument, "a stream's zones must be text"};
   TIDELINE_TRY(const YamlNode root, parse_yaml(tracking->get_ref<const std::string&>(), "a stream's zones"));
   TIDELINE_TRY(YamlMap map, root.map());
   TIDELINE_TRY(format.zones, read_zones(map.required("zones")));

@@ -29,7 +29,7 @@ constexpr int kHostedCutsMax = 8;
 constexpr std::size_t kLaneNameBytesMax = 3 * limits::kNameBytesMax;
 
 Error damaged_program(std::string_view why) {
-  return {ErrorCode::kInvalidArgument, fmt::format("[streams] the task's program {}", why)};
+  return {ErrorCode::kInvalidArgument, fmt::format("the task's program {}", why)};
 }
 
 Status check_program(const TaskProgram& program) {
@@ -497,7 +497,7 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return damaged_program("is damaged");
   const auto too_old = [](std::string_view what) {
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[streams] the node is too old for the task's {}: update it", printable(what)),
+                 fmt::format("the node is too old for the task's {}: update it", printable(what)),
                  ErrorReason::kNodeTooOld};
   };
   if (message.version() != kTaskProgramVersion) return too_old(fmt::format("version {}", message.version()));

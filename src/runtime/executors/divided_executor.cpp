@@ -272,7 +272,7 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
   for (const TilingNode::Setup& setup : setups)
     if (site.neurons && setup.parts.size() > limits::kNodeStagesPerCallerMax)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[neurons] node '{}' would run {} segments, but nodes support at most {}: divide fewer layers",
+                   fmt::format("node '{}' would run {} segments, but nodes support at most {}: divide fewer layers",
                                setup.name, setup.parts.size(), limits::kNodeStagesPerCallerMax)};
   for (TilingNode::Setup setup : setups) {
     setup.shares = shares_along(setup.route, setups, site.options.shares);
@@ -286,7 +286,7 @@ Status DividedExecutor::deploy_delivery(const Site& site, std::uint32_t first, c
   const std::uint32_t count = site.loaded.chain.block_count();
   if (first == count)
     return Error{ErrorCode::kUnsupported,
-                 "[tiles] --result-to needs a block behind the divided ones: add output steps to model.yaml"};
+                 "--result-to needs a block behind the divided ones: add output steps to model.yaml"};
   const NodePart part = blocks_as_part(site.loaded, first, count - 1, site.codec);
   const std::string& gateway = site.options.sharing.gateway;
   TIDELINE_TRY(const std::vector<std::string> route, route_to(gateway.empty() ? source_name(cluster_) : gateway, cluster_));
@@ -302,7 +302,7 @@ Status DividedExecutor::deploy_delivery(const Site& site, std::uint32_t first, c
 
 Status DividedExecutor::install(const TileHost& host, const HostedTiles& tiles, const CancelToken& cancel) {
   if (outputs_.size() != (tiles.behind ? tiles.behind->outputs.size() : 1))
-    return Error{ErrorCode::kInvalidArgument, "[tiles] the task's tiles do not end in its outputs"};
+    return Error{ErrorCode::kInvalidArgument, "the task's tiles do not end in its outputs"};
   std::vector<std::vector<wire::StartStream>> by_worker(worker_count_);
   for (std::size_t i = 0; i < tiles.workers.size(); ++i) by_worker[i / tiles.step_count()].push_back(tiles.workers[i]);
   std::vector<wire::StartStream> undivided;
@@ -320,7 +320,7 @@ Status DividedExecutor::install(const TileHost& host, const HostedTiles& tiles, 
   for (const std::vector<wire::StartStream>& plans : by_worker) {
     nodes_.push_back(hosted_node(host, cluster_, plans));
     if (!names.insert(nodes_.back()->name()).second)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] node '{}' is named twice", nodes_.back()->name())};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("node '{}' is named twice", nodes_.back()->name())};
   }
   if (!undivided.empty()) nodes_.push_back(hosted_node(host, cluster_, undivided));
   DeployReport report;
@@ -456,10 +456,10 @@ Result<InferResponse> DividedExecutor::execute(const InferRequest& request) {
 
 Result<InferResponse> DividedExecutor::run_blocks(const InferRequest& request, SteadyTime began) {
   const SteadyTime deadline = began + std::min<Nanos>(request.timeout, limits::kRequestDeadlineMax);
-  if (request.frame.is_video) return Error{ErrorCode::kUnsupported, "[tiles] a tiled plan takes images, not compressed video"};
+  if (request.frame.is_video) return Error{ErrorCode::kUnsupported, "a tiled plan takes images, not compressed video"};
   if (request.inputs->size() != input_count_)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[tiles] the plan takes {} inputs, {} were given", input_count_, request.inputs->size())};
+                 fmt::format("the plan takes {} inputs, {} were given", input_count_, request.inputs->size())};
   const std::string& source = source_name(cluster_);
   InferResponse response;
   TilingDetails before;
@@ -478,7 +478,7 @@ Result<InferResponse> DividedExecutor::run_blocks(const InferRequest& request, S
   if (image.spec.dtype != image_.dtype || image.spec.shape != image_.shape ||
       image.data.size() != byte_size(image_.dtype, image_.shape).value())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[tiles] the image is {}, but tiles and strips have a fixed size and were planned for {}",
+                 fmt::format("the image is {}, but tiles and strips have a fixed size and were planned for {}",
                              describe(image.spec), describe(image_))};
   if (upload_) {
     StageReport unreported;

@@ -102,16 +102,16 @@ Result<std::vector<float>> DividedLayer::neurons_of(std::size_t index, const Res
     worker.standby = nullptr;
     return float_values(answer->outputs.front());
   }
-  if (frame.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[neurons] interrupted"};
+  if (frame.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   if (std::chrono::steady_clock::now() >= frame.deadline)
-    return Error{ErrorCode::kDeadlineExceeded, "[neurons] the layer was not done before the deadline"};
-  frame.failures[index] = answer ? "[neurons] the node returned other neurons than were requested" : answer.error().message;
+    return Error{ErrorCode::kDeadlineExceeded, "the layer was not done before the deadline"};
+  frame.failures[index] = answer ? "the node returned other neurons than were requested" : answer.error().message;
   if (!worker.standby) {
     TIDELINE_TRY(worker.standby, worker.load_standby(frame.cancel));
   }
   TIDELINE_TRY(const std::vector<Tensor> outputs, worker.standby(inputs_of(worker, input), frame));
   if (outputs.size() != 1 || outputs.front().data.size() != expected)
-    return Error{ErrorCode::kInvalidArgument, "[neurons] the source computed other neurons than were requested"};
+    return Error{ErrorCode::kInvalidArgument, "the source computed other neurons than were requested"};
   return float_values(outputs.front());
 }
 
@@ -119,7 +119,7 @@ Result<Tensor> DividedLayer::run(const Tensor& input, const Frame& frame) {
   const SteadyTime began = std::chrono::steady_clock::now();
   if (input.spec.dtype != DType::kFloat32 || input.spec.shape != input_.shape ||
       input.data.size() != byte_size(input_.dtype, input_.shape).value())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[neurons] block {} received {}, but was divided for {}", block_,
+    return Error{ErrorCode::kInvalidArgument, fmt::format("block {} received {}, but was divided for {}", block_,
                                                           describe(input.spec), describe(input_))};
   const std::vector<float> values = float_values(input);
   const std::size_t outputs = last_dimension(output_);

@@ -18,7 +18,7 @@ class BlockingExecutor::Call final : public Executor::Pending {
     request_.timeout -= std::chrono::steady_clock::now() - began;
     if (request_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     if (request_.timeout <= Nanos(0))
-      return Error{ErrorCode::kDeadlineExceeded, "[runtime] the request timed out while it waited for earlier requests"};
+      return Error{ErrorCode::kDeadlineExceeded, "the request timed out while it waited for earlier requests"};
     return executor_.execute(request_);
   }
 

@@ -22,7 +22,7 @@ Result<NodePart> head_as_part(const LoadedModel& loaded, const std::string& onnx
   for (const TensorSpec& wanted : session->inputs()) {
     const auto input = std::ranges::find(inputs, wanted.name, &TensorSpec::name);
     if (input == inputs.end() || !byte_size(input->dtype, input->shape))
-      return Error{ErrorCode::kInvalidArgument, "[runtime] the layers before the private cut need inputs of a fixed size"};
+      return Error{ErrorCode::kInvalidArgument, "the layers before the private cut need inputs of a fixed size"};
     sample.push_back(DividedExecutor::zeros_of(*input));
   }
   return DividedExecutor::make_part(loaded, onnx, loaded.chain.model_name + ", head", sample, {.cancel = cancel});
@@ -33,7 +33,7 @@ Result<NodePart> head_as_part(const LoadedModel& loaded, const std::string& onnx
 Result<PrivateRun> private_run_of(const HostedPrivate& hosted, const std::string& device) {
   if (!is_node_name(hosted.server) || !is_node_name(hosted.dealer) || hosted.server == hosted.dealer || hosted.server == device ||
       hosted.dealer == device)
-    return Error{ErrorCode::kInvalidArgument, "[streams] device, server and dealer must be three different nodes"};
+    return Error{ErrorCode::kInvalidArgument, "device, server and dealer must be three different nodes"};
   PrivateRun run{.roles = {.device = {.name = device}, .server = {.name = hosted.server}, .dealer = {.name = hosted.dealer}}};
   TIDELINE_TRY(run.roles.device_to_server, link_to_address(hosted.server_address));
   TIDELINE_TRY(run.roles.device_to_dealer, link_to_address(hosted.dealer_address));

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 #include "core/base/error_reason.h"
 #include "core/base/log.h"
 #include "models/neurons/dense_layer.h"
@@ -33,7 +33,7 @@ constexpr std::size_t kHostedHopsMax = 3, kHostedPartsMax = 5;
 constexpr wire::Share kThiefShare{.compute_ppm = 100, .burst_ms = 1};
 
 Error invalid_tiles(std::string_view why) {
-  return {ErrorCode::kInvalidArgument, fmt::format("[tiles] the task's tiles {}", why)};
+  return {ErrorCode::kInvalidArgument, fmt::format("the task's tiles {}", why)};
 }
 
 bool is_side(std::int64_t length) { return length >= 1 && length <= kHostedSideMax; }
@@ -432,7 +432,7 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
     if (added) continue;
     if (node == source || planned.neurons || cancel.cancelled() || (tiles.workers.empty() && node == planned.nodes.back()))
       return added.error();
-    log(LogLevel::kWarning, fmt::format("[tiles] node '{}' is left out until the next plan: {}", node, added.error().message));
+    log(LogLevel::kWarning, fmt::format("node '{}' is left out until the next plan: {}", node, added.error().message));
   }
   TIDELINE_CHECK_OK(check_hosted_tiles(tiles));
   return PushedTiles{std::move(before), std::move(tiles), std::move(note)};

@@ -51,7 +51,7 @@ class LocalExecutor final : public BlockingExecutor {
     for (const TensorSpec& spec : session_->inputs()) {
       const auto position = position_by_name(inputs, spec.name);
       if (!position)
-        return Error{ErrorCode::kInternal, fmt::format("[runtime] the model has no input '{}'", printable(spec.name))};
+        return Error{ErrorCode::kInternal, fmt::format("the model has no input '{}'", printable(spec.name))};
       read_.push_back(*position);
     }
     for (const TensorSpec& spec : outputs) {
@@ -60,7 +60,7 @@ class LocalExecutor final : public BlockingExecutor {
       if (!position || (made && !is_tensor_type(session_->outputs()[*made].dtype)))
         return Error{
             ErrorCode::kUnsupported,
-            fmt::format("[runtime] the model's output '{}' is not a numeric, boolean or string tensor; select the others "
+            fmt::format("the model's output '{}' is not a numeric, boolean or string tensor; select the others "
                         "with output.tensors in model.yaml",
                         printable(spec.name))};
       results_.push_back({spec.name, made.has_value(), *position});
@@ -74,7 +74,7 @@ class LocalExecutor final : public BlockingExecutor {
     const std::vector<Tensor>& given = *request.inputs;
     if (given.size() != input_count_)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[runtime] the model has {} inputs, not {}", input_count_, given.size())};
+                   fmt::format("the model has {} inputs, not {}", input_count_, given.size())};
     std::vector<TensorView> inputs;
     for (const std::size_t position : read_) inputs.push_back(view(given[position]));
     std::vector<RunOutput> made(session_->outputs().size());

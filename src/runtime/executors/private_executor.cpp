@@ -36,7 +36,7 @@ class NamedTensors {
       const auto found = views_.find(spec.name);
       if (found == views_.end())
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[runtime] no part of the model makes '{}': use the model.yaml of the model's owner",
+                     fmt::format("no part of the model makes '{}': use the model.yaml of the model's owner",
                                  printable(spec.name))};
       views.push_back(found->second);
     }
@@ -138,7 +138,7 @@ Result<std::shared_ptr<PrivateExecutor>> PrivateExecutor::open(Ends ends, std::s
   // The first alone, so that the others find its peers. They connect at once: each takes three handshakes.
   TIDELINE_CHECK_OK(executor->add_idle_lines(timeout, cancel));
   std::vector<Status> others(executor->max_in_flight() - 1,
-                             Error{ErrorCode::kOverloaded, "[runtime] out of memory or threads while connecting"});
+                             Error{ErrorCode::kOverloaded, "out of memory or threads while connecting"});
   ThreadPool pool;
   for (Status& status : others)
     if (!pool.post([&] { status = executor->add_idle_lines(timeout, cancel); })) break;
@@ -285,7 +285,7 @@ Result<InferResponse> PrivateExecutor::execute(const InferRequest& request) {
   const std::vector<TensorSpec>& names = ends_.inputs;
   if (request.inputs->size() != names.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[runtime] the model has {} inputs, not {}", names.size(), request.inputs->size())};
+                 fmt::format("the model has {} inputs, not {}", names.size(), request.inputs->size())};
   NamedTensors tensors;
   for (std::size_t i = 0; i < names.size(); ++i) tensors.set(names[i].name, (*request.inputs)[i]);
   for (const ClearPart& part : ends_.before) TIDELINE_CHECK_OK(tensors.run(part, deadline, request.cancel));

@@ -101,7 +101,7 @@ class StatefulExecutor::Turn final : public Executor::Pending {
     for (const Tensor& value : given) values.push_back(&value);
     for (std::size_t i = 0; i < owner_.slots_.size(); ++i) {
       const StateSlot& slot = owner_.slots_[i];
-      if (slot.input >= given.size()) return Error{ErrorCode::kInvalidArgument, "[runtime] the request lacks a state input"};
+      if (slot.input >= given.size()) return Error{ErrorCode::kInvalidArgument, "the request lacks a state input"};
       values[slot.input] = stream_->state.empty() ? &slot.initial : &stream_->state[i];
     }
     std::vector<Tensor> inputs;
@@ -117,7 +117,7 @@ class StatefulExecutor::Turn final : public Executor::Pending {
 
   Status keep_state(std::vector<Tensor>& outputs) {
     const std::vector<StateSlot>& slots = owner_.slots_;
-    if (outputs.size() < slots.size()) return Error{ErrorCode::kCorrupt, "[runtime] the result lacks the model's state"};
+    if (outputs.size() < slots.size()) return Error{ErrorCode::kCorrupt, "the result lacks the model's state"};
     const auto first = outputs.end() - static_cast<std::ptrdiff_t>(slots.size());
     std::vector<Tensor> state(std::make_move_iterator(first), std::make_move_iterator(outputs.end()));
     outputs.erase(first, outputs.end());
@@ -125,7 +125,7 @@ class StatefulExecutor::Turn final : public Executor::Pending {
       const TensorSpec& wanted = slots[i].initial.spec;
       if (state[i].spec.dtype != wanted.dtype || state[i].spec.shape != wanted.shape)
         return Error{ErrorCode::kUnsupported,
-                     fmt::format("[runtime] the state output '{}' is {}, but its input is {}: state must keep its shape",
+                     fmt::format("the state output '{}' is {}, but its input is {}: state must keep its shape",
                                  printable(state[i].spec.name), describe(state[i].spec), describe(wanted))};
       state[i].spec.name = wanted.name;
     }

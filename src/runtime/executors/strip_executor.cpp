@@ -77,7 +77,7 @@ Result<std::vector<NodePart>> StripExecutor::make_steps(const LoadedModel& loade
   if (part.steps.size() > limits::kNodeStagesPerCallerMax)
     return Error{
         ErrorCode::kUnsupported,
-        fmt::format("[strips] the plan needs {} border exchanges, but nodes support at most {}: choose an earlier last block",
+        fmt::format("the plan needs {} border exchanges, but nodes support at most {}: choose an earlier last block",
                     part.steps.size(), limits::kNodeStagesPerCallerMax)};
   std::vector<NodePart> steps;
   StripPicture whole(part, {1}, zeros_of(part.tensors.front().spec));
@@ -91,7 +91,7 @@ Result<std::vector<NodePart>> StripExecutor::make_steps(const LoadedModel& loade
     const std::vector<TensorSpec>& taken = made.chain->cuts.front().tensors;
     const bool fits = std::equal(taken.begin(), taken.end(), inputs.begin(), inputs.end(),
                                  [](const TensorSpec& spec, const Tensor& input) { return spec.name == input.spec.name; });
-    if (!fits) return Error{ErrorCode::kInternal, "[strips] a step takes its inputs in a different order"};
+    if (!fits) return Error{ErrorCode::kInternal, "a step takes its inputs in a different order"};
     made.staying = {.inputs = static_cast<std::uint16_t>(one.kept.size()),
                     .sent = static_cast<std::uint16_t>(step + 1 < part.steps.size() ? one.makes.size() : 0)};
     steps.push_back(std::move(made));
@@ -195,9 +195,9 @@ Result<DividedExecutor::Merged> StripExecutor::compute(Tensor image, SteadyTime 
     for (std::size_t step = 0; is_complete && step < part_.steps.size(); ++step) {
       const RunRequest request{.timeout = deadline - std::chrono::steady_clock::now(), .cancel = cancel};
       is_complete = run_on_all(step, strips, request, progress, failures);
-      if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[strips] interrupted"};
+      if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       if (std::chrono::steady_clock::now() >= deadline)
-        return Error{ErrorCode::kDeadlineExceeded, "[strips] the strips were not done before the deadline"};
+        return Error{ErrorCode::kDeadlineExceeded, "the strips were not done before the deadline"};
     }
     if (!is_complete) continue;
     learn_speeds(progress, failures);
@@ -207,7 +207,7 @@ Result<DividedExecutor::Merged> StripExecutor::compute(Tensor image, SteadyTime 
     merged.output = strips.output();
     return merged;
   }
-  return Error{ErrorCode::kDisconnected, fmt::format("[strips] no node is left: {}", failures.front())};
+  return Error{ErrorCode::kDisconnected, fmt::format("no node is left: {}", failures.front())};
 }
 
 }  // namespace tideline

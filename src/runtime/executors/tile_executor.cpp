@@ -84,7 +84,7 @@ Result<NodePart> TileExecutor::make_step(const LoadedModel& loaded, const TiledP
   if (overlapping == nullptr) {
     TIDELINE_TRY(const Codec used, find_codec(codec));
     if (used.scheme == Scheme::kFloat16 && std::max(part.output.shape[2], part.output.shape[3]) > kFloat16OriginMax)
-      return Error{ErrorCode::kUnsupported, "[tiles] fp16 cannot address tiles of so large a feature map: choose another codec"};
+      return Error{ErrorCode::kUnsupported, "fp16 cannot address tiles of so large a feature map: choose another codec"};
     TIDELINE_TRY(NodePart step, make_part(loaded, part.onnx, name, tile_inputs(part, part.tiles.front(), blank), control));
     step.codec = codec;
     step.encodes_outputs = true;

@@ -19,9 +19,9 @@ Result<std::vector<std::string>> tiling_nodes(const PlanTiling& tiling, const Cl
     for (const Node& node : cluster.nodes) names.push_back(node.name);
   for (const std::string& name : names) {
     if (node_index(cluster, name) == cluster.nodes.size())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] the cluster has no node '{}'", printable(name))};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("the cluster has no node '{}'", printable(name))};
     if (std::count(names.begin(), names.end(), name) > 1)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[tiles] node '{}' is named twice", name)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("node '{}' is named twice", name)};
   }
   return names;
 }
@@ -30,10 +30,10 @@ Status check_sharing(const TileSharing& sharing, const PlanTiling& tiling, const
   if (tiling.kind != PlanTiling::Kind::kTiles && (sharing.pool || !sharing.gateway.empty()))
     return Error{
         ErrorCode::kUnsupported,
-        fmt::format("[tiles] {} need all their nodes at once and cannot be stolen: use a grid of tiles", kind_name(tiling))};
+        fmt::format("{} need all their nodes at once and cannot be stolen: use a grid of tiles", kind_name(tiling))};
   if ((sharing.through_gateway || !sharing.gateway.empty()) && node_index(cluster, sharing.gateway) == cluster.nodes.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[tiles] the cluster has no node '{}' to be the gateway", printable(sharing.gateway))};
+                 fmt::format("the cluster has no node '{}' to be the gateway", printable(sharing.gateway))};
   return {};
 }
 

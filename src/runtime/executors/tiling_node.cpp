@@ -48,7 +48,7 @@ Status TilingNode::deploy(const Control& control, DeployReport& report) {
 Status TilingNode::reconnect(const CancelToken& stop) {
   DeployReport report;
   TIDELINE_CHECK_OK(connect({.cancel = stop}, report));
-  log(LogLevel::kInfo, fmt::format("[tiles] node '{}' is back", setup_.name));
+  log(LogLevel::kInfo, fmt::format("node '{}' is back", setup_.name));
   return {};
 }
 
@@ -75,7 +75,7 @@ Result<RunAnswer> TilingNode::run(std::size_t part, const std::vector<TensorView
   if (client == client_ && !request.cancel.cancelled() && (may_have_lost_plan(answer.error()) || drop == Drop::kOnAnyError)) {
     client_ = nullptr;
     health_.report_failure(answer.error());
-    log(LogLevel::kWarning, fmt::format("[tiles] node '{}' failed: {}", setup_.name, answer.error().message));
+    log(LogLevel::kWarning, fmt::format("node '{}' failed: {}", setup_.name, answer.error().message));
   }
   return answer;
 }
@@ -89,10 +89,10 @@ Status TilingNode::await(SteadyTime deadline, const CancelToken& cancel) {
   const bool has_ended = health_.await(deadline, cancel);
   const std::optional<Error> error = failure();
   if (!error) return {};
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[tiles] interrupted"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   if (has_ended) return *error;
   return Error{ErrorCode::kDeadlineExceeded,
-               fmt::format("[tiles] node '{}' did not recover before the deadline: {}", setup_.name, error->message)};
+               fmt::format("node '{}' did not recover before the deadline: {}", setup_.name, error->message)};
 }
 
 }  // namespace tideline

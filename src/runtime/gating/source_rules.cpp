@@ -161,7 +161,7 @@ Result<std::shared_ptr<SourceGates>> make_source_gates(const wire::StartStream& 
   }
   for (std::size_t i = 0; i < filters.size(); ++i) {
     if (filters[i].position > made.rules.size())
-      return Error{ErrorCode::kInvalidArgument, "[streams] a filter model has an invalid position"};
+      return Error{ErrorCode::kInvalidArgument, "a filter model has an invalid position"};
     add_filter(filters[i], scorers[i], std::chrono::microseconds(request.patience_us), made);
   }
   return std::make_shared<SourceGates>(std::move(made));

@@ -50,7 +50,7 @@ class Judge {
     TIDELINE_TRY(std::unique_ptr<Session> session, model.engine->load_onnx(model.parts.masked, {}));
     if (session->inputs().size() != 2)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[together] samples have one input, but the model has {}", session->inputs().size() - 1)};
+                   fmt::format("samples have one input, but the model has {}", session->inputs().size() - 1)};
     const std::vector<std::int64_t>& shape = session->inputs()[1].shape;
     const train::SampleForm form{.shape = {shape.begin() + 1, shape.end()}, .mean = options.mean, .std = options.std};
     return Judge(model, data, form, std::move(session));

@@ -22,7 +22,7 @@
 namespace tideline {
 namespace {
 
-Error group_failure(ErrorCode code, std::string message) { return Error{code, "[together] " + std::move(message)}; }
+Error group_failure(ErrorCode code, std::string message) { return Error{code, std::move(message)}; }
 
 // Up to the last exit with a gate on the first node of the tier `edge`, the rest in the cloud.
 Plan plan_behind(const LoadedModel& behind, const Cluster& cluster) {
@@ -90,7 +90,7 @@ Result<std::unique_ptr<GroupExecutor>> GroupExecutor::open(const GroupModel& mod
     return group;
   }
   // An older node, or one that cannot be reached now.
-  log(LogLevel::kDebug, fmt::format("[together] the devices are queried directly from this process: {}", joined.error().message));
+  log(LogLevel::kDebug, fmt::format("the devices are queried directly from this process: {}", joined.error().message));
   TIDELINE_TRY(group->asked_, GroupFromHere::open(model, behind, plan, cluster, transport, choice, control));
   return group;
 }

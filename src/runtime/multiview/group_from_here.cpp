@@ -29,7 +29,7 @@ Error nobody(const std::vector<GroupResult::Missing>& missing) {
   std::vector<wire::Absent> absent;
   for (const GroupResult::Missing& one : missing) absent.push_back({.node = one.node, .code = one.code, .message = one.why});
   const Error error = nobody_answers(absent);
-  return {error.code, "[together] " + error.message};
+  return {error.code, error.message};
 }
 
 void add_stages(const std::vector<StageReport>& stages, GroupResult& answer) {
@@ -153,7 +153,7 @@ Status GroupFromHere::fetch_features(std::vector<RunAnswer>& seen, SteadyTime de
     if (answer.present[i] != 0) answer.feature_bytes += seen[i].outputs.back().data.size();
   }
   if (std::count(answer.present.begin(), answer.present.end(), 0.0F) == static_cast<std::ptrdiff_t>(devices_.size()))
-    return Error{ErrorCode::kDisconnected, "[together] no device has sent its features"};
+    return Error{ErrorCode::kDisconnected, "no device has sent its features"};
   return {};
 }
 

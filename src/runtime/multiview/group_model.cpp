@@ -19,7 +19,7 @@
 namespace tideline {
 namespace {
 
-Error model_error(std::string message) { return Error{ErrorCode::kInvalidArgument, "[together] " + std::move(message)}; }
+Error model_error(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 std::string gate_line(const ExitGate& gate) {
   std::string classes;
@@ -90,7 +90,7 @@ Status check_pictures(const GroupParts& parts) {
 
 Result<std::vector<double>> class_probabilities(const GroupExit& exit, const TensorView& output) {
   if (output.spec->dtype != DType::kFloat32 || output.bytes.empty())
-    return Error{ErrorCode::kCorrupt, fmt::format("[together] '{}' is {}, not a row of class scores",
+    return Error{ErrorCode::kCorrupt, fmt::format("'{}' is {}, not a row of class scores",
                                                   printable(output.spec->name), describe(*output.spec))};
   std::vector<float> row(output.bytes.size() / sizeof(float));
   std::memcpy(row.data(), output.bytes.data(), row.size() * sizeof(float));

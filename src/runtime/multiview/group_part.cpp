@@ -38,7 +38,7 @@ Result<std::unique_ptr<GroupPart>> GroupPart::on_device(const LoadedModel& model
   const std::uint32_t moves_there = complete.segments.front().at;
   if (moves_there == 0)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[together] '{}' is the cluster's source, but camera frames must be requested over a link: choose "
+                 fmt::format("'{}' is the cluster's source, but camera frames must be requested over a link: choose "
                              "another source, or read that camera on another node",
                              node)};
   complete.codecs.assign(complete.route.size() - 1, "raw");

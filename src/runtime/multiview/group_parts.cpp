@@ -17,7 +17,7 @@
 namespace tideline {
 namespace {
 
-Error group_error(std::string message) { return Error{ErrorCode::kInvalidArgument, "[together] " + std::move(message)}; }
+Error group_error(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 std::string of_device(std::size_t device, std::string_view part) { return fmt::format("device{}.{}", device + 1, part); }
 
@@ -355,7 +355,7 @@ class Group {
 Result<GroupParts> take_apart(const Model& model, Engine& engine) {
   TIDELINE_TRY(const std::string onnx, model.onnx_bytes());
   onnx::ModelProto proto;
-  if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "[together] the checked form of the model does not parse"};
+  if (!proto.ParseFromString(onnx)) return Error{ErrorCode::kInternal, "the checked form of the model does not parse"};
   return Group(model, std::move(proto), engine).take_apart();
 }
 

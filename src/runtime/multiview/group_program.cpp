@@ -18,7 +18,7 @@ namespace {
 constexpr std::uint32_t kDeviceStage = limits::kPlanHopsMax;
 constexpr std::int64_t kPatienceMsMax = 86'400'000;  // a day
 
-Error cannot(std::string why) { return {ErrorCode::kUnsupported, "[together] " + std::move(why)}; }
+Error cannot(std::string why) { return {ErrorCode::kUnsupported, std::move(why)}; }
 
 std::vector<std::string> names_of(const std::vector<TensorSpec>& specs) {
   std::vector<std::string> names;

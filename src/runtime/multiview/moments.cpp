@@ -30,7 +30,7 @@ Result<std::vector<std::string>> device_folders(const std::string& folder, const
     std::error_code unread;
     if (!std::filesystem::is_directory(folders.back(), unread))
       return Error{ErrorCode::kNotFound,
-                   fmt::format("[together] {} has no folder '{}' with that device's images", printable(folder, 400), device)};
+                   fmt::format("{} has no folder '{}' with that device's images", printable(folder, 400), device)};
   }
   return folders;
 }
@@ -71,7 +71,7 @@ Result<SharedInputs> MomentFolder::read(std::uint64_t number) {
     unread_.push_back({std::exchange(moment.files[i], ""), moment.errors[i]});
   }
   if (std::none_of(inputs.begin(), inputs.end(), has_image))
-    return Error{ErrorCode::kInvalidArgument, "[together] no device has a usable file in this frame set"};
+    return Error{ErrorCode::kInvalidArgument, "no device has a usable file in this frame set"};
   return share_inputs(std::move(inputs));
 }
 

@@ -80,7 +80,7 @@ Result<bool> may_have_zeros(Engine& engine, const Graph& graph, const GraphTenso
 
 std::string explain_zero_features(std::string message) {
   constexpr std::string_view kCause = "a feature is 0, which one bit cannot carry (docs/guides/multi-view.md)";
-  // "[engine] running the model: indices element out of data bounds, idx=N must be within the inclusive range [-1,0]"
+  // "running the model: indices element out of data bounds, idx=N must be within the inclusive range [-1,0]"
   const std::string mark = "idx=" + std::to_string(kZeroFeatureIndex) + " ";
   for (std::size_t at = message.find(mark); at != std::string::npos; at = message.find(mark)) {
     const std::size_t begin = std::min(message.rfind("[engine]", at), at);

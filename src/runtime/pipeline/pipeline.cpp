@@ -17,7 +17,7 @@ namespace {
 // After a source has thrown.
 constexpr std::chrono::milliseconds kSourceRetryDelay{500};
 
-Error out_of_resources() { return {ErrorCode::kOverloaded, "[pipeline] out of memory or threads"}; }
+Error out_of_resources() { return {ErrorCode::kOverloaded, "out of memory or threads"}; }
 
 // Requests are batched if handing one to another thread costs about as much as running it.
 constexpr Millis kBatchedComputeMax{0.5};
@@ -54,7 +54,7 @@ Result<std::shared_ptr<Pipeline>> Pipeline::start(ThreadPool& pool, PipelineOpti
   std::shared_ptr<Pipeline> pipeline(new Pipeline(pool, std::move(options)));
   Lock lock(pipeline->mutex_);
   if (pipeline->options_.source && !pipeline->post_step())
-    return Error{ErrorCode::kOverloaded, "[pipeline] cannot start a thread for requests"};
+    return Error{ErrorCode::kOverloaded, "cannot start a thread for requests"};
   return pipeline;
 }
 
@@ -218,12 +218,12 @@ void Pipeline::deliver() {
 
 Result<InferResponse> Pipeline::submit(SharedInputs inputs, FrameInfo frame) {
   Lock lock(mutex_);
-  if (!due_) return Error{ErrorCode::kOverloaded, "[pipeline] the task is being moved, or has ended; retry"};
+  if (!due_) return Error{ErrorCode::kOverloaded, "the task is being moved, or has ended; retry"};
   if (in_flight_ >= options_.in_flight) {
     lock.unlock();
     if (options_.on_dropped) options_.on_dropped(1);
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[pipeline] {} requests of the task are already in flight; retry", options_.in_flight)};
+                 fmt::format("{} requests of the task are already in flight; retry", options_.in_flight)};
   }
   frame.number = started_++;
   ++in_flight_;

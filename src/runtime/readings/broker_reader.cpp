@@ -10,7 +10,6 @@
 #include "core/base/error_reason.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 
 namespace tideline {
@@ -95,7 +94,7 @@ Result<std::unique_ptr<answers::MqttConnection>> BrokerReader::connect(answers::
 
 std::string BrokerReader::read_connection() {
   const auto opened = connect(settings_, stop_);
-  if (!opened) return without_tags(opened.error().message);
+  if (!opened) return opened.error().message;
   answers::MqttConnection& connection = **opened;
   if (const auto expiry = connection.shortened_expiry();
       expiry && settings_.before_ack && !std::exchange(has_logged_expiry_, true))
@@ -104,7 +103,7 @@ std::string BrokerReader::read_connection() {
   for (const std::string& filter : stale_) connection.unsubscribe(filter);
   for (const std::string& filter : filters_) {
     if (connection.subscribe(filter, stop_)) continue;
-    if (!connection.is_open()) return without_tags(connection.failure());
+    if (!connection.is_open()) return connection.failure();
     connection.disconnect();
     return fmt::format("the MQTT broker {} refuses a subscription to '{}': check its access rules",
                        answers::shown(settings_.config), printable(filter));
@@ -115,7 +114,7 @@ std::string BrokerReader::read_connection() {
     if (!settings_.before_ack) (void)listener_.on_group_end();
   }
   connection.disconnect();
-  return without_tags(connection.failure());
+  return connection.failure();
 }
 
 void BrokerReader::run() {

@@ -383,7 +383,7 @@ std::optional<FedFrame> ReadingFeed::wait(SteadyTime deadline, const CancelToken
   if (!logs_) return frame;
   const FrameCounts state = counts();
   if (was_away_.exchange(state.is_away) != state.is_away && !state.ended)
-    log(LogLevel::kWarning, state.is_away ? "[readings] " + state.why : "[readings] readings arrive again");
+    log(LogLevel::kWarning, state.is_away ? state.why : "readings arrive again");
   return frame;
 }
 

@@ -15,7 +15,7 @@ void WatchedFeed::watch(const series::Reading& reading, std::string_view topic) 
   if (const std::string task = name(); !task.empty())
     log(LogLevel::kWarning, fmt::format("readings of task '{}': {}", task, advice));
   else if (source().kind != series::ReadingSource::Kind::kFile)
-    log(LogLevel::kWarning, "[readings] " + advice);
+    log(LogLevel::kWarning, advice);
 }
 
 FrameCounts WatchedFeed::counts() const {

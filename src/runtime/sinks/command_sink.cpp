@@ -37,7 +37,7 @@ class CommandSink : public Sink {
       if (feed(line, cancel)) return {Reply::accepted()};
       if (cancel.cancelled()) return {Reply::retry("interrupted")};
       const ProcessEnd end = reap();
-      const std::string ended = fmt::format("[events] the command {} ended with {}", health_.name(), to_string(end));
+      const std::string ended = fmt::format("the command {} ended with {}", health_.name(), to_string(end));
       if (is_fresh) return {{end.good() ? Reply::Kind::kRejected : Reply::Kind::kRetry, ended + " without reading the event"}};
       if (!end.good()) health_.warn(ended + " and was restarted");
     }
@@ -47,10 +47,10 @@ class CommandSink : public Sink {
     if (!process_) return;
     process_->close_input();
     if (const auto end = process_->wait(std::chrono::steady_clock::now() + grace)) {
-      if (!end->good()) health_.warn(fmt::format("[events] the command {} ended with {}", health_.name(), to_string(*end)));
+      if (!end->good()) health_.warn(fmt::format("the command {} ended with {}", health_.name(), to_string(*end)));
       return;
     }
-    health_.warn(fmt::format("[events] the command {} did not exit at the end of its input, and was terminated", health_.name()));
+    health_.warn(fmt::format("the command {} did not exit at the end of its input, and was terminated", health_.name()));
     // The shell is reaped last: until then the number of its process group cannot be reused.
     ::kill(-process_->id(), SIGTERM);
     ::kill(-process_->id(), SIGCONT);

@@ -7,7 +7,6 @@
 
 #include "core/base/check.h"
 #include "core/base/hash.h"
-#include "core/base/module_tags.h"
 #include "core/platform/wall_time.h"
 #include "net/results/result_json.h"
 #include "runtime/sinks/event_filter.h"
@@ -89,7 +88,7 @@ std::string event_json(const Event& event) {
   json["nodes"] = event.nodes;
   add_origin(event.origin, json);
   for (const Event::Missing& missing : event.missing)
-    json["missing"].push_back({{"node", missing.node}, {"why", without_tags(missing.why)}});
+    json["missing"].push_back({{"node", missing.node}, {"why", missing.why}});
   if (event.visit) json["visit"] = visit_json(*event.visit);
   for (const AlarmReport& report : event.reports) json["alarms"].push_back(alarm_json(event, report));
   constexpr std::array kUpdates{"", "news", "digest", "end"};

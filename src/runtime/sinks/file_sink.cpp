@@ -37,7 +37,7 @@ class FileSink : public Sink {
   }
 
   std::string describe(int error) const {
-    return fmt::format("[events] cannot write {}: {}", is_stdout_ ? "standard output" : printable(path_, 400),
+    return fmt::format("cannot write {}: {}", is_stdout_ ? "standard output" : printable(path_, 400),
                        error == ENXIO ? "the FIFO has no reader" : std::generic_category().message(error));
   }
 

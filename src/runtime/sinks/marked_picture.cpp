@@ -51,14 +51,14 @@ std::vector<PictureMark> marks_of(const Event& event) {
 }  // namespace
 
 Result<std::string> marked_picture(const Event& event, std::size_t bytes_max) {
-  if (!event.picture) return Error{ErrorCode::kInvalidArgument, "[events] this result has no image"};
+  if (!event.picture) return Error{ErrorCode::kInvalidArgument, "this result has no image"};
   TIDELINE_TRY(Image picture, decode_image(std::as_bytes(std::span(*event.picture)), PixelOrder::kRgb));
   if (event.orientation > 1 && event.orientation <= 8) picture = orient_image(std::move(picture), event.orientation);
   draw_marks(picture, marks_of(event));
   TIDELINE_TRY(std::vector<std::byte> jpeg, encode_jpeg(picture.view(), kQuality));
   while (jpeg.size() > bytes_max) {
     if (std::min(picture.width, picture.height) < kThumbnailSide)
-      return Error{ErrorCode::kOverloaded, fmt::format("[events] even a thumbnail takes more than {} bytes", bytes_max)};
+      return Error{ErrorCode::kOverloaded, fmt::format("even a thumbnail takes more than {} bytes", bytes_max)};
     TIDELINE_TRY(picture, resize_image(picture.view(), picture.width * 2 / 3, picture.height * 2 / 3, Fit::kStretch));
     TIDELINE_TRY(jpeg, encode_jpeg(picture.view(), kQuality));
   }

@@ -110,7 +110,7 @@ Status MqttConnection::check(const Settings& settings) {
 
 Status MqttConnection::configure(const Settings& settings) {
   const AnswerSink& config = settings.config;
-  if (client_ == nullptr) return Error{ErrorCode::kOverloaded, "[events] out of memory"};
+  if (client_ == nullptr) return Error{ErrorCode::kOverloaded, "out of memory"};
   if (is_mqtt5_) mosquitto_int_option(client_, MOSQ_OPT_PROTOCOL_VERSION, MQTT_PROTOCOL_V5);
   if (is_mqtt5_ && before_ack_) ask_for_lasting_session(client_);
   mosquitto_int_option(client_, MOSQ_OPT_TCP_NODELAY, 1);
@@ -118,7 +118,7 @@ Status MqttConnection::configure(const Settings& settings) {
     TIDELINE_TRY(const std::string password, read_secret(config.password_file));
     if (mosquitto_username_pw_set(client_, config.user.c_str(), password.empty() ? nullptr : password.c_str()) !=
         MOSQ_ERR_SUCCESS)
-      return Error{ErrorCode::kInvalidArgument, "[events] the MQTT user name is not valid UTF-8"};
+      return Error{ErrorCode::kInvalidArgument, "the MQTT user name is not valid UTF-8"};
   }
   if (uses_tls_) TIDELINE_CHECK_OK(configure_tls(client_, config));
   // Only the library's log says what went wrong in a handshake, and whether a message has the DUP flag.
@@ -133,7 +133,7 @@ Status MqttConnection::configure(const Settings& settings) {
   constexpr std::string_view kWill = "offline";
   if (!settings.will_topic.empty() && mosquitto_will_set(client_, settings.will_topic.c_str(), kWill.size(), kWill.data(),
                                                          features_.qos, features_.retain) != MOSQ_ERR_SUCCESS)
-    return Error{ErrorCode::kInvalidArgument, "[events] '" + printable(settings.will_topic) + "' is not a valid MQTT topic"};
+    return Error{ErrorCode::kInvalidArgument, "'" + printable(settings.will_topic) + "' is not a valid MQTT topic"};
   set_callbacks();
   return {};
 }
@@ -207,7 +207,7 @@ std::unique_ptr<MqttConnection> MqttConnection::attempt(const Settings& settings
   const Address broker = *broker_address(settings.config);
   const ExpectedBroker expected(broker.host, settings.config);
   if (connection->uses_tls_ && host != broker.host && !ExpectedBroker::apply_to(connection->client_)) {
-    connection->failure_ = "[events] cannot set up TLS for MQTT";
+    connection->failure_ = "cannot set up TLS for MQTT";
     return connection;
   }
   if (const int code = mosquitto_connect_async(connection->client_, host.c_str(), broker.port, kKeepAliveSeconds);
@@ -243,7 +243,7 @@ Result<std::unique_ptr<MqttConnection>> MqttConnection::open(const Settings& set
 
 void MqttConnection::fail(const std::string& problem, bool by_broker, ErrorReason reason) {
   if (!failure_.empty()) return;
-  failure_ = fmt::format("[events] the MQTT broker {} {}", broker_, problem);
+  failure_ = fmt::format("the MQTT broker {} {}", broker_, problem);
   failure_reason_ = reason;
   was_closed_by_broker_ = by_broker;
 }
@@ -322,14 +322,14 @@ std::size_t MqttConnection::payload_bytes_max(const std::string& topic) const {
 // A reply if the message cannot be sent at all.
 std::optional<Reply> MqttConnection::start_publish(const MqttMessage& message, int& id) {
   if (message.payload.size() > payload_bytes_max(message.topic))
-    return Reply::rejected(fmt::format("[events] the message is larger than the packet limit of the MQTT broker {} ({} bytes)",
+    return Reply::rejected(fmt::format("the message is larger than the packet limit of the MQTT broker {} ({} bytes)",
                                        broker_, packet_bytes_max_));
   const int code = mosquitto_publish(client_, &id, message.topic.c_str(), static_cast<int>(message.payload.size()),
                                      message.payload.data(), features_.qos, message.retain && features_.retain);
   if (code == MOSQ_ERR_INVAL || code == MOSQ_ERR_MALFORMED_UTF8 || code == MOSQ_ERR_PAYLOAD_SIZE ||
       code == MOSQ_ERR_OVERSIZE_PACKET)
     return Reply::rejected(
-        fmt::format("[events] cannot publish on '{}': {}", printable(message.topic), mosquitto_strerror(code)));
+        fmt::format("cannot publish on '{}': {}", printable(message.topic), mosquitto_strerror(code)));
   if (code != MOSQ_ERR_SUCCESS) fail_with(code, errno);
   return std::nullopt;
 }
@@ -337,7 +337,7 @@ std::optional<Reply> MqttConnection::start_publish(const MqttMessage& message, i
 // The reason code of a PUBACK (MQTT 5.0, 3.4.2.1).
 Reply MqttConnection::classify(int code, const std::string& topic) const {
   if (code < MQTT_RC_UNSPECIFIED) return Reply::accepted();
-  std::string reason = fmt::format("[events] the MQTT broker {} refused a message on '{}': {}", broker_, printable(topic),
+  std::string reason = fmt::format("the MQTT broker {} refused a message on '{}': {}", broker_, printable(topic),
                                    mosquitto_reason_string(code));
   if (code == MQTT_RC_QUOTA_EXCEEDED) return Reply::retry(std::move(reason));
   if (code == MQTT_RC_TOPIC_NAME_INVALID || code == MQTT_RC_PAYLOAD_FORMAT_INVALID || code == MQTT_RC_PACKET_TOO_LARGE)

@@ -35,7 +35,7 @@ constexpr std::size_t kSparsePictureBytesMax = 32'000;
 
 Error status_topic_clash(const std::string& task, const std::string& topic) {
   return {ErrorCode::kInvalidArgument,
-          fmt::format("[events] events of the task '{}' would go to '{}', which carries the site's status: rename the task or "
+          fmt::format("events of the task '{}' would go to '{}', which carries the site's status: rename the task or "
                       "change `topic`",
                       task, printable(topic))};
 }
@@ -215,9 +215,9 @@ class MqttSink : public Sink {
     is_watching_status_ = false;
     if (!connection_->features().retain)
       health_.warn(
-          fmt::format("[events] the MQTT broker {} has no retained messages: late subscribers miss the status", health_.name()));
+          fmt::format("the MQTT broker {} has no retained messages: late subscribers miss the status", health_.name()));
     if (connection_->features().qos == 0)
-      health_.warn(fmt::format("[events] the MQTT broker {} has only QoS 0: events can be lost unnoticed", health_.name()));
+      health_.warn(fmt::format("the MQTT broker {} has only QoS 0: events can be lost unnoticed", health_.name()));
     const std::lock_guard lock(mutex_);
     for (const auto& [topic, message] : retained_) mark_pending(topic);
     return {};
@@ -234,7 +234,7 @@ class MqttSink : public Sink {
     if (auto with_will = MqttConnection::open(settings_, cancel, &was_refused); with_will || !was_refused) return with_will;
     TIDELINE_TRY(connection, MqttConnection::open(plain, cancel));
     health_.warn(
-        fmt::format("[events] the MQTT broker {} refuses the will on '{}', so nobody is told if this process fails: allow that "
+        fmt::format("the MQTT broker {} refuses the will on '{}', so nobody is told if this process fails: allow that "
                     "topic, and restart",
                     health_.name(), printable(status_topic_)));
     settings_.will_topic.clear();
@@ -283,7 +283,7 @@ class MqttSink : public Sink {
 
   Reply too_large() const {
     return Reply::rejected(fmt::format(
-        "[events] the MQTT broker {} closes the connection over events of this size: raise its packet limit", health_.name()));
+        "the MQTT broker {} closes the connection over events of this size: raise its packet limit", health_.name()));
   }
 
   // The connection ended while `message` was the first of `unacknowledged`.
@@ -367,7 +367,7 @@ class MqttSink : public Sink {
     if (retained_[topic].picture) {
       picture_limit_.set(bytes / 2);
       health_.warn(fmt::format(
-          "[events] the MQTT broker {} closes the connection over large images, so they are scaled down: raise its packet limit",
+          "the MQTT broker {} closes the connection over large images, so they are scaled down: raise its packet limit",
           health_.name()));
       return;
     }

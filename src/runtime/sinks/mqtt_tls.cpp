@@ -25,7 +25,7 @@ Status use_client_certificate(SSL* session, const AnswerSink& config) {
   const auto unusable = [](std::string_view key, const std::string& file, std::string_view expected) {
     ERR_clear_error();
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[events] `{}`: {} cannot be used: expected a readable PEM file with {}", key, printable(file, 400),
+                 fmt::format("`{}`: {} cannot be used: expected a readable PEM file with {}", key, printable(file, 400),
                              expected)};
   };
   SSL_set_default_passwd_cb(session, no_passphrase);
@@ -41,7 +41,7 @@ Status check_client_certificate(const AnswerSink& config) {
   if (config.certificate_file.empty()) return {};
   const std::unique_ptr<SSL_CTX, void (*)(SSL_CTX*)> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
   const std::unique_ptr<SSL, void (*)(SSL*)> session(context ? SSL_new(context.get()) : nullptr, SSL_free);
-  if (!session) return Error{ErrorCode::kOverloaded, "[events] out of memory"};
+  if (!session) return Error{ErrorCode::kOverloaded, "out of memory"};
   return use_client_certificate(session.get(), config);
 }
 
@@ -66,7 +66,7 @@ Status configure_tls(mosquitto* client, const AnswerSink& config) {
       mosquitto_tls_set(client, or_null(trusted.file), or_null(trusted.folder), or_null(config.certificate_file),
                         or_null(config.key_file), no_passphrase) == MOSQ_ERR_SUCCESS)
     return {};
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[events] the certificates in {} cannot be used",
+  return Error{ErrorCode::kInvalidArgument, fmt::format("the certificates in {} cannot be used",
                                                         uses_system ? "the system's store" : printable(config.ca_file, 400))};
 }
 

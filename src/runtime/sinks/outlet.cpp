@@ -146,7 +146,7 @@ class DeliveryOutlet final : public Outlet {
                                        earlier == backlog.queues.end() ? std::vector<Event>() : earlier->with_pictures);
       }
     } catch (const std::system_error& failure) {
-      return Error{ErrorCode::kOverloaded, fmt::format("[events] cannot start a delivery thread: {}", failure.what())};
+      return Error{ErrorCode::kOverloaded, fmt::format("cannot start a delivery thread: {}", failure.what())};
     }
     for (const auto& lane : std::exchange(backlog.open_lanes, {}))
       if (lane->config.kind == AnswerSink::Kind::kMqtt && lane_at(lane->path) == lane.get())

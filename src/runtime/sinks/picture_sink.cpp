@@ -51,7 +51,7 @@ class PictureSink : public Sink {
 
   Error describe(const std::error_code& failure) const {
     return {ErrorCode::kInvalidArgument,
-            fmt::format("[events] cannot write images to {}: {}", printable(folder_, 400), failure.message())};
+            fmt::format("cannot write images to {}: {}", printable(folder_, 400), failure.message())};
   }
 
   // Pictures are too large to spool, so one that cannot be written is not retried.
@@ -59,7 +59,7 @@ class PictureSink : public Sink {
     const Event& event = *events.front();
     if (!event.picture)
       return {
-          Reply::rejected("[events] the event has no image: no frame was kept, or the input is not a single image, or a node "
+          Reply::rejected("the event has no image: no frame was kept, or the input is not a single image, or a node "
                           "stored the result before a sink asked for images")};
     const auto picture = marked_picture(event);
     if (!picture) return {Reply::rejected(picture.error().message)};

@@ -72,7 +72,7 @@ class PostSink : public Sink {
     // The failure may have come from a secret that has been replaced since.
     if (const Status read = has_failed_ ? read_credentials() : Status(); !read) return {Reply::retry(read.error().message)};
     if (has_backlog_ && !has_failed_ && config_.notifies() && is_superseded(*events.front(), events.subspan(1), wall_ms()))
-      return {Reply::rejected("[events] after an outage, a late notification was replaced by a newer one")};
+      return {Reply::rejected("after an outage, a late notification was replaced by a newer one")};
     Reply reply = deliver(*events.front(), cancel);
     has_failed_ = reply.needs_retry();
     has_backlog_ = has_failed_ || (has_backlog_ && events.size() > 1);
@@ -169,7 +169,7 @@ class PostSink : public Sink {
       const Reply::Kind kind = is_gone ? Reply::Kind::kRejected : classify_status(http);
       if (kind == Reply::Kind::kAccepted) return Reply::accepted();
       return {.kind = kind,
-              .reason = fmt::format("[events] {} replied with HTTP status {}{}{}", name_, http,
+              .reason = fmt::format("{} replied with HTTP status {}{}{}", name_, http,
                                     http / 100 == 4 ? shown_reply(std::move(body)) : "", status_hint(http)),
               .retry_after = retry_after()};
     }
@@ -177,7 +177,7 @@ class PostSink : public Sink {
     if (failure == http_client::Failure::kTimeout && client_.was_sent()) timeout_ = std::min(2 * timeout_, kLongestTimeout);
     // A handler that crashes on one event closes the connection.
     return {.kind = failure == http_client::Failure::kClosed ? Reply::Kind::kSuspect : Reply::Kind::kRetry,
-            .reason = fmt::format("[events] cannot post to {}: {}", name_, client_.reason())};
+            .reason = fmt::format("cannot post to {}: {}", name_, client_.reason())};
   }
 
   const AnswerSink config_;

@@ -46,7 +46,7 @@ Result<SiteId> read_site_id(const std::string& folder) {
     TIDELINE_CHECK_OK(map.finish());
   }
   if (is_name(id.name)) return id;
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[events] {}: expected the site's id, which is {}, found '{}'",
+  return Error{ErrorCode::kInvalidArgument, fmt::format("{}: expected the site's id, which is {}, found '{}'",
                                                         printable(file, 400), kNameRule, printable(id.name))};
 }
 

@@ -93,7 +93,7 @@ Result<std::shared_ptr<SharedSound>> SharedSound::open(camera::CameraSettings se
     return sound;
   }
   TIDELINE_TRY(Recordings found, list_recordings(path));
-  if (!found.note.empty()) log(LogLevel::kWarning, "[sound] " + found.note);
+  if (!found.note.empty()) log(LogLevel::kWarning, found.note);
   sound->folder_ = address.ends_with('/') ? address : address + '/';
   sound->files_ = std::move(found.names);
   return sound;
@@ -136,7 +136,7 @@ void SharedSound::play_files() {
     played_.bad += state.bad;
     if (state.frames > 0 && state.trouble.empty()) continue;
     if (state.trouble.empty()) state.trouble = printable(name, kShownPathBytesMax) + ": it has no samples";
-    log(LogLevel::kWarning, "[sound] damaged or unusable recording " + state.trouble);
+    log(LogLevel::kWarning, "damaged or unusable recording " + state.trouble);
     ++played_.bad;
     played_.trouble = fmt::format("{} of {} recordings could not be read; the last: {}", ++unread, files_.size(), state.trouble);
   }

@@ -39,7 +39,7 @@ unsigned best_parameter(std::span<const std::uint32_t> positions, std::size_t nu
 
 }  // namespace
 
-Error corrupt(std::string_view what) { return {ErrorCode::kCorrupt, fmt::format("[compress] an update {}", what)}; }
+Error corrupt(std::string_view what) { return {ErrorCode::kCorrupt, fmt::format("an update {}", what)}; }
 
 void append_positions(std::vector<std::byte>& out, std::span<const std::uint32_t> positions, std::size_t numbers) {
   const unsigned parameter = best_parameter(positions, numbers);

@@ -50,7 +50,7 @@ class Reader {
   std::span<const std::byte> left_;
 };
 
-// kCorrupt: "[compress] an update <what>".
+// kCorrupt: "an update <what>".
 Error corrupt(std::string_view what);
 
 // Number i of an array that lies at any address.

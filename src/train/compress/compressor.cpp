@@ -50,11 +50,11 @@ void Compressor::confine(std::span<float>, const Step&) const {}
 Result<std::vector<std::byte>> Compressor::encode(std::span<const float> gradient, const Step& step) {
   if (gradient.size() != numbers_)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[compress] a gradient has {} numbers, its layers have {}", gradient.size(), numbers_)};
+                 fmt::format("a gradient has {} numbers, its layers have {}", gradient.size(), numbers_)};
   if (!takes_any_number()) {
     if (const std::size_t i = first_not_finite(gradient); i < gradient.size())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[compress] number {} of a gradient is not finite: take a smaller rate, or compression: none", i)};
+                   fmt::format("number {} of a gradient is not finite: take a smaller rate, or compression: none", i)};
   }
   std::vector<std::byte> out = head_of('G', kind_, numbers_);
   TIDELINE_CHECK_OK(write(gradient, step, out));
@@ -64,7 +64,7 @@ Result<std::vector<std::byte>> Compressor::encode(std::span<const float> gradien
 Status Compressor::decode(std::span<const std::byte> bytes, std::span<float> into) const {
   if (into.size() != numbers_)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[compress] the buffer holds {} numbers, the layers have {}", into.size(), numbers_)};
+                 fmt::format("the buffer holds {} numbers, the layers have {}", into.size(), numbers_)};
   if (!has_head(bytes, head_of('G', kind_, numbers_)))
     return corrupt(fmt::format("does not have the header of this compressor for {} numbers", numbers_));
   std::fill(into.begin(), into.end(), 0.0F);
@@ -79,7 +79,7 @@ std::vector<std::byte> Compressor::state() const {
 
 Status Compressor::restore(std::span<const std::byte> state) {
   const auto refuse = [](std::string_view what) {
-    return Error{ErrorCode::kCorrupt, fmt::format("[compress] a compressor's state {}", what)};
+    return Error{ErrorCode::kCorrupt, fmt::format("a compressor's state {}", what)};
   };
   if (!has_head(state, head_of('S', kind_, numbers_)))
     return refuse(fmt::format("does not have the header of this compressor for {} numbers", numbers_));

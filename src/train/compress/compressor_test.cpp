@@ -208,16 +208,16 @@ TEST(Compressors, SettingsAreReadStrictly) {
   EXPECT_EQ(message("dgc", {{"sparsity", "0.999"}, {"warmup_rounds", "4"}}), "accepted");
   EXPECT_EQ(parse_compressor("dgc", {{"sparsity", "0.5"}})->number("momentum"), 0.9);
   EXPECT_EQ(message("gzip", {}),
-            "[compress] there is no compression 'gzip'; there are none, fp16, one-bit, terngrad, qsgd, esgd, dgc, wangni, strom, "
+            "there is no compression 'gzip'; there are none, fp16, one-bit, terngrad, qsgd, esgd, dgc, wangni, strom, "
             "top-k, low-rank, random-mask, sketch");
   EXPECT_EQ(message("dgc", {{"sparsty", "0.9"}}),
-            "[compress] dgc has no 'sparsty', did you mean 'sparsity'?; it takes sparsity, momentum, clip, workers, masking, "
+            "dgc has no 'sparsty', did you mean 'sparsity'?; it takes sparsity, momentum, clip, workers, masking, "
             "warmup_rounds");
-  EXPECT_EQ(message("none", {{"bits", "1"}}), "[compress] none takes no 'bits' or any other setting: remove it");
-  EXPECT_EQ(message("qsgd", {{"levels", "2.5"}}), "[compress] levels of qsgd is '2.5'; write a whole number from 1 to 65536");
+  EXPECT_EQ(message("none", {{"bits", "1"}}), "none takes no 'bits' or any other setting: remove it");
+  EXPECT_EQ(message("qsgd", {{"levels", "2.5"}}), "levels of qsgd is '2.5'; write a whole number from 1 to 65536");
   for (const char* text : {"", "0", "nan", "inf", "1e9", "-1", "4 ", "0x4", "four"})
     EXPECT_THAT(message("qsgd", {{"levels", text}}), HasSubstr("write a whole number from 1 to 65536")) << text;
-  EXPECT_EQ(message("qsgd", {{"levels", "4"}, {"levels", "4"}}), "[compress] levels of qsgd appears twice: write it once");
+  EXPECT_EQ(message("qsgd", {{"levels", "4"}, {"levels", "4"}}), "levels of qsgd appears twice: write it once");
 
   auto settings = *parse_compressor("top-k");
   EXPECT_FALSE(make_compressor(settings, {}));

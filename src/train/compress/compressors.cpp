@@ -86,7 +86,7 @@ const std::array<CompressorInfo, 13>& list() {
   return all;
 }
 
-Error invalid(std::string message) { return {ErrorCode::kInvalidArgument, "[compress] " + std::move(message)}; }
+Error invalid(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 Error out_of_range(std::string_view name, const CompressorKey& key, std::string_view found) {
   return invalid(fmt::format("{} of {} is '{}'; write a {}number from {} to {}", key.name, name, printable(found),
@@ -121,7 +121,7 @@ Result<CompressorSettings> parse_compressor(std::string_view name, const std::ve
     std::vector<std::string_view> names;
     for (const CompressorInfo& known : list()) names.push_back(known.name);
     return Error{ErrorCode::kNotFound,
-                 fmt::format("[compress] there is no compression '{}'; there are {}", printable(name), fmt::join(names, ", "))};
+                 fmt::format("there is no compression '{}'; there are {}", printable(name), fmt::join(names, ", "))};
   }
   CompressorSettings settings{.name = std::string(name), .numbers = {}};
   for (const auto& entry : keys) {
@@ -151,7 +151,7 @@ Result<std::unique_ptr<Compressor>> make_compressor(const CompressorSettings& se
   }
   const auto too_large = [](std::string_view what, std::size_t max) {
     return Error{ErrorCode::kOverloaded,
-                 fmt::format("[compress] a model has more than {} {}, which no update may have", max, what)};
+                 fmt::format("a model has more than {} {}, which no update may have", max, what)};
   };
   if (layers.empty()) return invalid("a model has no layers, and so nothing to send");
   if (layers.size() > limits::kUpdateLayersMax) return too_large("layers", limits::kUpdateLayersMax);

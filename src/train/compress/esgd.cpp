@@ -43,7 +43,7 @@ class Esgd final : public Compressor {
 
   Status write(std::span<const float> gradient, const Step& step, std::vector<std::byte>& out) override {
     if (!step.loss || !std::isfinite(*step.loss))
-      return Error{ErrorCode::kInvalidArgument, "[compress] esgd needs the loss of each step, a finite number"};
+      return Error{ErrorCode::kInvalidArgument, "esgd needs the loss of each step, a finite number"};
     std::vector<float> moved(numbers());
     for (std::size_t i = 0; i < moved.size(); ++i) moved[i] = momentum_ * velocity()[i] + gradient[i];
     TIDELINE_TRY(residual(), sum_of(residual(), moved));

@@ -59,7 +59,7 @@ class Qsgd final : public Compressor {
       if (!std::isfinite(norm))
         return Error{
             ErrorCode::kInvalidArgument,
-            "[compress] the norm of a bucket is beyond a float's range: take a smaller rate, or a smaller bucket of qsgd"};
+            "the norm of a bucket is beyond a float's range: take a smaller rate, or a smaller bucket of qsgd"};
       bits.write(std::bit_cast<std::uint32_t>(norm), 32);
       if (norm == 0) return {};
       levels.resize(size);

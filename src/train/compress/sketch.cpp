@@ -64,7 +64,7 @@ class Sketch final : public Compressor {
       // Room for the receiver's n / k times as much, rotated.
       const double reach = std::max(std::abs(static_cast<double>(least)), std::abs(static_cast<double>(largest_kept)));
       if (!(reach * static_cast<double>(numbers.size()) < static_cast<double>(std::numeric_limits<float>::max())))
-        return Error{ErrorCode::kInvalidArgument, "[compress] a sketch would be beyond a float's range: take a smaller rate"};
+        return Error{ErrorCode::kInvalidArgument, "a sketch would be beyond a float's range: take a smaller rate"};
       if (bits_ == 0) continue;
       append(out, least);
       append(out, largest_kept);

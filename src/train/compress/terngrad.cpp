@@ -48,7 +48,7 @@ class TernGrad final : public Compressor {
   Status write(std::span<const float> gradient, const Step& step, std::vector<std::byte>& out) override {
     if (!step.scales.empty() && step.scales.size() != layers().size())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[compress] terngrad has {} shared scales for {} layers", step.scales.size(), layers().size())};
+                   fmt::format("terngrad has {} shared scales for {} layers", step.scales.size(), layers().size())};
     std::vector<unsigned> trits(gradient.size());
     const Draws draws(key_of({step.seed, step.step, number_of(Kind::kTernGrad)}));
     std::size_t start = 0;
@@ -59,7 +59,7 @@ class TernGrad final : public Compressor {
       if (!step.scales.empty()) {
         if (!(step.scales[l] >= scale && std::isfinite(step.scales[l])))
           return Error{ErrorCode::kInvalidArgument,
-                       fmt::format("[compress] terngrad's shared scale {} of layer {} is below the layer's own {}: share the "
+                       fmt::format("terngrad's shared scale {} of layer {} is below the layer's own {}: share the "
                                    "largest of all senders",
                                    step.scales[l], l, scale)};
         scale = step.scales[l];

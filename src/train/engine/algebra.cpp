@@ -38,7 +38,7 @@ Result<Spectrum> symmetric_spectrum(RowsView symmetric) {
     borrowed({spectrum.values.data(), 1, symmetric.count}).copy_(values);
     borrowed(spectrum.vectors.view()).copy_(vectors);
   } catch (const c10::Error& error) {
-    return Error{ErrorCode::kInternal, fmt::format("[train] eigenvalues: {}", error.what_without_backtrace())};
+    return Error{ErrorCode::kInternal, fmt::format("eigenvalues: {}", error.what_without_backtrace())};
   }
   return spectrum;
 }

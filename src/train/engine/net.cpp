@@ -33,7 +33,7 @@ Result<at::Tensor> torch_from(const TensorView& from) {
   TIDELINE_TRY(const Bytes bytes, byte_size(from.spec->dtype, from.spec->shape));
   if (from.spec->dtype != DType::kFloat32 || bytes != from.bytes.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] '{}' is {}; training takes float32", printable(from.spec->name), describe(*from.spec))};
+                 fmt::format("'{}' is {}; training takes float32", printable(from.spec->name), describe(*from.spec))};
   at::Tensor to = at::empty(from.spec->shape, at::kFloat);
   if (bytes > 0) std::memcpy(to.data_ptr(), from.bytes.data(), bytes);
   return to;
@@ -101,13 +101,13 @@ class TorchPass final : public Pass {
   Result<std::vector<Tensor>> backward(const std::vector<TensorView>& output_gradients) override {
     if (output_gradients.size() != made_.size())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] a backward run takes {} gradients (one for each output, once), not {}", made_.size(),
+                   fmt::format("a backward run takes {} gradients (one for each output, once), not {}", made_.size(),
                                output_gradients.size())};
     std::vector<at::Tensor> gradients;
     for (std::size_t i = 0; i < made_.size(); ++i) {
       if (output_gradients[i].spec->shape != outputs_[i].spec.shape)
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[train] the gradient of '{}' is {}, the tensor {}", printable(outputs_[i].spec.name),
+                     fmt::format("the gradient of '{}' is {}, the tensor {}", printable(outputs_[i].spec.name),
                                  describe(*output_gradients[i].spec), describe(outputs_[i].spec))};
       TIDELINE_TRY(at::Tensor gradient, torch_from(output_gradients[i]));
       gradients.push_back(std::move(gradient));
@@ -115,10 +115,10 @@ class TorchPass final : public Pass {
     try {
       run_backward(gradients);
     } catch (const std::bad_alloc&) {
-      return Error{ErrorCode::kOverloaded, "[train] out of memory in a backward run: take a smaller batch"};
+      return Error{ErrorCode::kOverloaded, "out of memory in a backward run: take a smaller batch"};
     } catch (const std::exception& error) {
       const std::string_view what = error.what();
-      return Error{ErrorCode::kInternal, fmt::format("[train] backward: {}", what.substr(0, what.find('\n')))};
+      return Error{ErrorCode::kInternal, fmt::format("backward: {}", what.substr(0, what.find('\n')))};
     }
     made_.clear();
     std::vector<Tensor> result;
@@ -204,12 +204,12 @@ class TorchNet final : public Net {
   Result<std::unique_ptr<Pass>> forward(NodeRange range, const std::vector<TensorView>& inputs,
                                         const ForwardOptions& options) override {
     if (range.first >= range.last || range.last > graph_.nodes.size())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[train] nodes [{}, {}) are outside the model's {}", range.first,
+      return Error{ErrorCode::kInvalidArgument, fmt::format("nodes [{}, {}) are outside the model's {}", range.first,
                                                             range.last, graph_.nodes.size())};
     const Boundary edge = boundary(range);
     if (inputs.size() != edge.inputs.size())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] nodes [{}, {}) read {} tensors ({}), not {}", range.first, range.last, edge.inputs.size(),
+                   fmt::format("nodes [{}, {}) read {} tensors ({}), not {}", range.first, range.last, edge.inputs.size(),
                                fmt::join(names(edge.inputs), ", "), inputs.size())};
     const c10::AutoGradMode gradients(options.gradients);
     Values values = values_;
@@ -232,7 +232,7 @@ class TorchNet final : public Net {
       made.push_back(values[static_cast<std::size_t>(output)]);
       if (!made.back().defined() || made.back().scalar_type() != at::kFloat)
         return Error{ErrorCode::kUnsupported,
-                     fmt::format("[train] '{}' is not float32, so it cannot end a model or a stage", printable(name(output)))};
+                     fmt::format("'{}' is not float32, so it cannot end a model or a stage", printable(name(output)))};
       outputs.push_back(tensor_from(made.back(), name(output)));
     }
     return std::unique_ptr<Pass>(std::make_unique<TorchPass>(std::move(given), std::move(made), std::move(outputs),
@@ -310,10 +310,10 @@ Result<std::unique_ptr<Net>> make_net(std::string_view onnx, NetGraph graph) {
     algebra::compute_in_one_thread();
     return std::unique_ptr<Net>(std::make_unique<TorchNet>(std::string(onnx), std::move(graph)));
   } catch (const std::bad_alloc&) {
-    return Error{ErrorCode::kOverloaded, "[train] out of memory while loading the model"};
+    return Error{ErrorCode::kOverloaded, "out of memory while loading the model"};
   } catch (const std::exception& error) {
     const std::string_view what = error.what();
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] loading: {}", what.substr(0, what.find('\n')))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("loading: {}", what.substr(0, what.find('\n')))};
   }
 }
 

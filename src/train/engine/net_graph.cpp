@@ -33,7 +33,7 @@ bool is_supported(std::string_view type) {
   return false;
 }
 
-Error unsupported(std::string message) { return Error{ErrorCode::kUnsupported, "[train] " + std::move(message)}; }
+Error unsupported(std::string message) { return Error{ErrorCode::kUnsupported, std::move(message)}; }
 
 template <typename T>
 std::vector<T> raw_numbers(const std::string& raw) {
@@ -283,7 +283,7 @@ class Reader {
       if (found == index_.end() || made[static_cast<std::size_t>(found->second)] != 0 ||
           at(found->second).stored_type != onnx::TensorProto::FLOAT)
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[train] '{}' cannot be trained: it is not a float32 initialiser", printable(name))};
+                     fmt::format("'{}' cannot be trained: it is not a float32 initialiser", printable(name))};
     }
     for (const NetNode& node : graph_.nodes) {
       if (selection_ != nullptr && node.part != NetPart::kScores) continue;
@@ -330,7 +330,7 @@ Result<TensorId> output_of(const Graph& graph, std::string_view name, std::strin
     if (output.empty() || names.back() == output) return id;
   }
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[train] '{}' has no output '{}'; its outputs are: {}", printable(name), printable(output),
+               fmt::format("'{}' has no output '{}'; its outputs are: {}", printable(name), printable(output),
                            printable(fmt::format("{}", fmt::join(names, ", ")), 400))};
 }
 
@@ -338,7 +338,7 @@ Result<TensorId> output_of(const Graph& graph, std::string_view name, std::strin
 Result<onnx::ModelProto> checked_form(const Model& model) {
   TIDELINE_TRY(const std::string checked, model.onnx_bytes());
   onnx::ModelProto proto;
-  if (!proto.ParseFromString(checked)) return Error{ErrorCode::kInternal, "[train] the checked form of the model does not parse"};
+  if (!proto.ParseFromString(checked)) return Error{ErrorCode::kInternal, "the checked form of the model does not parse"};
   return proto;
 }
 
@@ -381,7 +381,7 @@ Result<std::string> with_joined_scores(std::string_view onnx, std::string_view n
   TIDELINE_TRY(const Model model, Model::parse(onnx, name, ""));
   onnx::ModelProto proto;
   if (!proto.ParseFromArray(onnx.data(), static_cast<int>(onnx.size())))
-    return Error{ErrorCode::kInternal, "[train] a model that was read does not parse"};
+    return Error{ErrorCode::kInternal, "a model that was read does not parse"};
   onnx::GraphProto& graph = *proto.mutable_graph();
   onnx::NodeProto join;
   join.set_op_type("Concat");
@@ -395,7 +395,7 @@ Result<std::string> with_joined_scores(std::string_view onnx, std::string_view n
     TIDELINE_TRY(const TensorId id, output_of(model.graph(), name, output));
     if (!seen.insert(id).second)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] output '{}' is trained already", printable(model.graph().tensor(id).spec.name))};
+                   fmt::format("output '{}' is trained already", printable(model.graph().tensor(id).spec.name))};
     onnx::NodeProto& rows = *graph.add_node();
     rows.set_op_type("Flatten");
     rows.add_input(model.graph().tensor(find_logits(model.graph(), id).tensor).spec.name);
@@ -430,10 +430,10 @@ Result<NetGraph> read_selected_graph(std::string_view onnx, std::string_view nam
     const auto found = std::ranges::find_if(tensors, [&](const GraphTensor& tensor) { return tensor.spec.name == output; });
     if (found == tensors.end() || found->producer == kNoOp)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] no node of '{}' makes a tensor '{}'", printable(name), printable(output))};
+                   fmt::format("no node of '{}' makes a tensor '{}'", printable(name), printable(output))};
     outputs.push_back(static_cast<TensorId>(found - tensors.begin()));
   }
-  if (outputs.empty()) return Error{ErrorCode::kInvalidArgument, "[train] no tensor is selected for the loss"};
+  if (outputs.empty()) return Error{ErrorCode::kInvalidArgument, "no tensor is selected for the loss"};
   auto graph = Reader(proto, model.graph(), selection, outputs).read();
   if (!graph) return with_context(std::move(graph).error(), fmt::format("'{}'", printable(name)));
   return graph;
@@ -446,7 +446,7 @@ Result<std::string> without_weights(std::string_view onnx, std::string_view name
     if (tensor.role == TensorRole::kParameter || tensor.role == TensorRole::kBuffer) trained.insert(tensor.name);
   onnx::ModelProto proto;
   if (!proto.ParseFromArray(onnx.data(), static_cast<int>(onnx.size())))
-    return Error{ErrorCode::kInternal, "[train] a model that was read does not parse"};
+    return Error{ErrorCode::kInternal, "a model that was read does not parse"};
   auto* const weights = proto.mutable_graph()->mutable_initializer();
   google::protobuf::RepeatedPtrField<onnx::TensorProto> others;
   for (onnx::TensorProto& weight : *weights) {

@@ -314,7 +314,7 @@ Status run_nodes(const NetGraph& graph, NodeRange range, const Mode& mode, const
       inputs.push_back(input == kNoTensor ? at::Tensor() : values[static_cast<std::size_t>(input)]);
     const auto failed = [&](std::string_view why) {
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] {} '{}': {}", node.type, printable(node.name), why.substr(0, why.find('\n')))};
+                   fmt::format("{} '{}': {}", node.type, printable(node.name), why.substr(0, why.find('\n')))};
     };
     try {
       const Call call{graph, node, mode, inputs};
@@ -331,7 +331,7 @@ Status run_nodes(const NetGraph& graph, NodeRange range, const Mode& mode, const
       return failed(error.what_without_backtrace());
     } catch (const std::bad_alloc&) {
       return Error{ErrorCode::kOverloaded,
-                   fmt::format("[train] out of memory in {} '{}': take a smaller batch", node.type, printable(node.name))};
+                   fmt::format("out of memory in {} '{}': take a smaller batch", node.type, printable(node.name))};
     } catch (const std::exception& error) {
       return failed(error.what());
     }

@@ -101,7 +101,7 @@ Result<Place> place_of(std::string_view file, const Field& tensor) {
     place.numbers.push_back(*field);
     place.bytes += field->end - field->begin;
   }
-  if (fields.is_broken()) return Error{ErrorCode::kCorrupt, "[train] an initialiser is not a protobuf message"};
+  if (fields.is_broken()) return Error{ErrorCode::kCorrupt, "an initialiser is not a protobuf message"};
   return place;
 }
 
@@ -122,7 +122,7 @@ Result<std::string> write_initializers(std::string_view onnx, const std::vector<
       if (found == wanted.end()) continue;
       if (place.bytes != found->second.size_bytes())
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[train] initialiser '{}' holds {} bytes in the file, {} are to be written",
+                     fmt::format("initialiser '{}' holds {} bytes in the file, {} are to be written",
                                  printable(place.name), place.bytes, found->second.size_bytes())};
       const auto* from = reinterpret_cast<const char*>(found->second.data());
       for (const Field& part : place.numbers) {
@@ -131,12 +131,12 @@ Result<std::string> write_initializers(std::string_view onnx, const std::vector<
       }
       wanted.erase(found);
     }
-    if (fields.is_broken()) return Error{ErrorCode::kCorrupt, "[train] the graph is not a protobuf message"};
+    if (fields.is_broken()) return Error{ErrorCode::kCorrupt, "the graph is not a protobuf message"};
   }
-  if (model.is_broken()) return Error{ErrorCode::kCorrupt, "[train] the file is not a protobuf message"};
+  if (model.is_broken()) return Error{ErrorCode::kCorrupt, "the file is not a protobuf message"};
   if (!wanted.empty())
     return Error{ErrorCode::kNotFound,
-                 fmt::format("[train] the file has no initialiser '{}' to write to", printable(wanted.begin()->first))};
+                 fmt::format("the file has no initialiser '{}' to write to", printable(wanted.begin()->first))};
   return file;
 }
 

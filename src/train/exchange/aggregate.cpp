@@ -94,7 +94,7 @@ double update_norm(std::span<const float> update) {
 Result<std::vector<float>> aggregate(const AggregationSettings& settings, std::span<const Contribution> contributions) {
   const std::size_t n = contributions.size(), hostile = settings.hostile;
   const auto too_few = [&](std::size_t least) {
-    return Error{ErrorCode::kInfeasible, fmt::format("[train] {} of {} updates: {} needs at least {}", to_string(settings.rule),
+    return Error{ErrorCode::kInfeasible, fmt::format("{} of {} updates: {} needs at least {}", to_string(settings.rule),
                                                      n, to_string(settings.rule), least)};
   };
   switch (settings.rule) {
@@ -107,7 +107,7 @@ Result<std::vector<float>> aggregate(const AggregationSettings& settings, std::s
       if (n < hostile + 3) return too_few(hostile + 3);
       return contributions[krum(contributions, hostile)].update;
   }
-  return Error{ErrorCode::kInternal, "[train] an unknown aggregation"};
+  return Error{ErrorCode::kInternal, "an unknown aggregation"};
 }
 
 }  // namespace tideline::train

@@ -9,7 +9,7 @@ namespace tideline::train {
 Result<std::vector<std::byte>> UpdateCodec::encode(std::span<const float> update, const Moment& moment) {
   if (update.size() < buffers_)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] {} numbers are not a valid update with {} buffers", update.size(), buffers_)};
+                 fmt::format("{} numbers are not a valid update with {} buffers", update.size(), buffers_)};
   const std::size_t parameters = update.size() - buffers_;
   TIDELINE_TRY(std::vector<std::byte> bytes,
                compressor_->encode(update.first(parameters),
@@ -23,7 +23,7 @@ Status UpdateCodec::decode(std::span<const std::byte> bytes, std::span<float> in
   const std::size_t buffer_bytes = buffers_ * sizeof(float);
   if (bytes.size() < buffer_bytes || into.size() != compressor_->numbers() + buffers_)
     return Error{ErrorCode::kCorrupt,
-                 fmt::format("[train] {} bytes are not a valid update of {} numbers", bytes.size(), into.size())};
+                 fmt::format("{} bytes are not a valid update of {} numbers", bytes.size(), into.size())};
   const std::size_t parameters = into.size() - buffers_;
   TIDELINE_CHECK_OK(compressor_->decode(bytes.first(bytes.size() - buffer_bytes), into.first(parameters)));
   if (buffers_ > 0) std::memcpy(into.data() + parameters, bytes.data() + bytes.size() - buffer_bytes, buffer_bytes);
@@ -50,7 +50,7 @@ Result<std::unique_ptr<UpdateCodec>> make_update_codec(const compress::Compresso
   if (layers.empty()) layers.push_back({.rows = 1, .columns = size.parameters});
   TIDELINE_TRY(auto compressor, compress::make_compressor(settings, std::move(layers)));
   if (compressor->numbers() != size.parameters)
-    return Error{ErrorCode::kInternal, fmt::format("[train] layers of {} numbers are not those of a model of {} parameters",
+    return Error{ErrorCode::kInternal, fmt::format("layers of {} numbers are not those of a model of {} parameters",
                                                    compressor->numbers(), size.parameters)};
   return std::make_unique<UpdateCodec>(std::move(compressor), size.buffers, seed);
 }

@@ -23,10 +23,10 @@ double weight_of(std::span<const std::byte> bytes) {
 
 Result<double> read_weighted(std::span<const std::byte> bytes, const UpdateCodec& codec, std::span<float> into) {
   const double weight = weight_of(bytes);
-  if (!(weight > 0) || !std::isfinite(weight)) return Error{ErrorCode::kCorrupt, "[train] an update has no weight"};
+  if (!(weight > 0) || !std::isfinite(weight)) return Error{ErrorCode::kCorrupt, "an update has no weight"};
   TIDELINE_CHECK_OK(codec.decode(bytes.subspan(kWeightBytes), into));
   if (!std::all_of(into.begin(), into.end(), [](float number) { return std::isfinite(number); }))
-    return Error{ErrorCode::kCorrupt, "[train] an update has a number that is not finite"};
+    return Error{ErrorCode::kCorrupt, "an update has a number that is not finite"};
   return weight;
 }
 

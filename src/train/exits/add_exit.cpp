@@ -23,7 +23,7 @@
 namespace tideline::train {
 namespace {
 
-Error exit_error(std::string message) { return Error{ErrorCode::kInvalidArgument, "[exits] " + std::move(message)}; }
+Error exit_error(std::string message) { return Error{ErrorCode::kInvalidArgument, std::move(message)}; }
 
 struct Samples {
   DataSet train, test;
@@ -72,7 +72,7 @@ Result<Place> find_place(Engine& engine, const std::string& onnx, const AddExitR
   }
   TIDELINE_CHECK_OK(probe_shapes(engine, model));
   TIDELINE_TRY(const Chain chain, make_chain(model.graph(), model.sha256(), {.exits = others}));
-  TIDELINE_TRY(const std::size_t cut, find_cut(chain, request.cut, "[exits]", "an exit"));
+  TIDELINE_TRY(const std::size_t cut, find_cut(chain, request.cut, "an exit"));
   place.block = chain.blocks[cut - 1].name;
   const TensorSpec& spec = chain.cuts[cut].tensors.front();
   place.tensor = spec.name;

@@ -32,7 +32,7 @@ Status write_features(const std::string& folder, const Features& features) {
 
 }  // namespace
 
-Result<std::size_t> find_cut(const Chain& chain, const std::string& wanted, std::string_view prefix, std::string_view what) {
+Result<std::size_t> find_cut(const Chain& chain, const std::string& wanted, std::string_view what) {
   const std::optional<std::size_t> number = cut_number(wanted);
   std::vector<std::string_view> names;
   for (std::size_t cut = 1; cut + 1 < chain.cuts.size(); ++cut) {
@@ -42,7 +42,7 @@ Result<std::size_t> find_cut(const Chain& chain, const std::string& wanted, std:
     names.emplace_back(block);
   }
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("{} there is no cut '{}'; {} can be added after: {}", prefix, printable(wanted), what,
+               fmt::format("there is no cut '{}'; {} can be added after: {}", printable(wanted), what,
                            printable(fmt::format("{}", fmt::join(names, ", ")), 1000))};
 }
 

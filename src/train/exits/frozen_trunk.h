@@ -25,8 +25,8 @@ struct Features {
   std::vector<std::int32_t> labels = {};
 };
 
-// Where a cut of one tensor has that name or number. kInvalidArgument begins with `prefix` and says where `what` can be added.
-Result<std::size_t> find_cut(const Chain& chain, const std::string& wanted, std::string_view prefix, std::string_view what);
+// Where a cut of one tensor has that name or number. kInvalidArgument says where `what` can be added.
+Result<std::size_t> find_cut(const Chain& chain, const std::string& wanted, std::string_view what);
 
 // Adds the values of the model's `tensor` for these samples.
 Status append_features(Engine& engine, const Model& model, const std::string& tensor, const DataSet& data,

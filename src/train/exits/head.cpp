@@ -42,7 +42,7 @@ void add_number(onnx::NodeProto& node, const char* name, std::initializer_list<s
 Status check_features(const std::vector<std::int64_t>& features) {
   const bool is_known = std::all_of(features.begin(), features.end(), [](std::int64_t dim) { return dim > 0; });
   if (is_known && (features.size() == 3 || features.size() == 1)) return {};
-  return Error{ErrorCode::kUnsupported, fmt::format("[exits] the cut carries {} for each sample; an exit reads a feature map of "
+  return Error{ErrorCode::kUnsupported, fmt::format("the cut carries {} for each sample; an exit reads a feature map of "
                                                     "channels, height and width, or a row of features: take another cut",
                                                     describe({"", DType::kFloat32, features}))};
 }
@@ -72,13 +72,13 @@ Result<std::string> with_head(std::string_view onnx, const std::string& cut, con
   onnx::ModelProto model, added;
   if (!model.ParseFromArray(onnx.data(), static_cast<int>(onnx.size())) ||
       !added.ParseFromArray(head.data(), static_cast<int>(head.size())))
-    return Error{ErrorCode::kCorrupt, "[exits] the model or the exit's head is not an ONNX file"};
+    return Error{ErrorCode::kCorrupt, "the model or the exit's head is not an ONNX file"};
   const std::int64_t least = features.size() == 1 ? kRowOpsetMin : kMapOpsetMin;
   for (const auto& opset : model.opset_import())
     if ((opset.domain().empty() || opset.domain() == "ai.onnx") && opset.version() < least)
       return Error{
           ErrorCode::kUnsupported,
-          fmt::format("[exits] the model is of opset {}; an exit needs {} or more: export it again", opset.version(), least)};
+          fmt::format("the model is of opset {}; an exit needs {} or more: export it again", opset.version(), least)};
   // Before version 4 every weight was an input too.
   model.set_ir_version(std::max<std::int64_t>(model.ir_version(), 4));
   onnx::GraphProto& graph = *model.mutable_graph();

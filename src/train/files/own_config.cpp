@@ -9,7 +9,6 @@
 
 #include "core/base/first_release.h"
 #include "core/base/limits.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "models/load/config_lookup.h"
@@ -41,7 +40,7 @@ Result<OwnConfig> read_own_config(const std::string& model, const Note& note) {
   if (read) return own;
   if (value_at(own.yaml, "optimiser").present()) return OwnConfig();
   if (configures_noise(own.file)) return read.error();
-  note(fmt::format("{} is not used: {}", printable(own.file, 400), without_tags(read.error().message)));
+  note(fmt::format("{} is not used: {}", printable(own.file, 400), read.error().message));
   return OwnConfig();
 }
 

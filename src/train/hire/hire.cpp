@@ -20,7 +20,7 @@ constexpr std::chrono::seconds kHireGrace{10};
 
 Error of_node(const Node& node, const Error& error) {
   return {error.code,
-          fmt::format("[train] node '{}' at {}: {}", node.name, to_string(Address{node.host, node.port}), error.message)};
+          fmt::format("node '{}' at {}: {}", node.name, to_string(Address{node.host, node.port}), error.message)};
 }
 
 Result<std::unique_ptr<Channel>> call_node(Transport& transport, const Node& node, const wire::SessionId& session,
@@ -47,7 +47,7 @@ Result<std::vector<NodeShare>> share(const Cluster& cluster, const std::vector<s
     const std::size_t node = node_index(cluster, name);
     if (node == cluster.nodes.size())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] the job has a worker on node '{}', and the cluster file has no such node", name)};
+                   fmt::format("the job has a worker on node '{}', and the cluster file has no such node", name)};
     shares.push_back({node, first++, 1});
   }
   if (!nodes.empty()) return shares;
@@ -56,7 +56,7 @@ Result<std::vector<NodeShare>> share(const Cluster& cluster, const std::vector<s
     const std::size_t begin = count * node / n, end = count * (node + 1) / n;
     if (end - begin > limits::kNodeWorkersMax)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] {} workers over {} nodes are more than {} on each", count, n, limits::kNodeWorkersMax)};
+                   fmt::format("{} workers over {} nodes are more than {} on each", count, n, limits::kNodeWorkersMax)};
     if (end > begin) shares.push_back({node, first + static_cast<std::uint32_t>(begin), static_cast<std::uint32_t>(end - begin)});
   }
   return shares;
@@ -71,7 +71,7 @@ Status check_callable(const Cluster& cluster, const std::vector<NodeShare>& call
       std::ranges::find_if(callers, [&](const NodeShare& each) { return !is_own_host(cluster.nodes[each.node].host); });
   if (local == called.end() || remote == callers.end()) return {};
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[train] this job connects node '{0}' to node '{1}', whose address {2} works only on its own machine; "
+               fmt::format("this job connects node '{0}' to node '{1}', whose address {2} works only on its own machine; "
                            "give '{1}' an address that '{0}' reaches. If it is behind NAT, use `exchange: parameter-server` and "
                            "run no parameter server on it",
                            cluster.nodes[remote->node].name, cluster.nodes[local->node].name, cluster.nodes[local->node].host)};

@@ -95,7 +95,7 @@ TEST_F(HireFromNodes, AddressesAreTheNodesWithTheirPorts) {
 TEST_F(HireFromNodes, WhoIsNotThereOrDoesNotTrainIsNamed) {
   EXPECT_THAT(hire_workers(*transport_, site(1), job_with("1"), {}).error().message, HasSubstr("node 'n0' at 127.0.0.1:100"));
   node(0, "n0", [](Channel& channel, const wire::HireWorkers&) {
-    const Error error{ErrorCode::kUnsupported, "[node] training is disabled on node 'n0': start it with --train DIR"};
+    const Error error{ErrorCode::kUnsupported, "training is disabled on node 'n0': start it with --train DIR"};
     EXPECT_TRUE(channel.send(1, wire::to_message(error, "n0"), kNoDeadline));
   });
   const auto refused = hire_workers(*transport_, site(1), job_with("1"), {});

@@ -47,7 +47,7 @@ Result<std::vector<WorkerPlace>> places_on(const Cluster& cluster, const Job& jo
     const Node& node = cluster.nodes[share.node];
     if (found == routes.places.end())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] no link leads from '{}' to node '{}'",
+                   fmt::format("no link leads from '{}' to node '{}'",
                                cluster.nodes[static_cast<std::size_t>(cluster.source)].name, node.name)};
     WorkerPlace place{.slowdown = node.slowdown};
     for (const Place* at = &*found; at->depth > 0; at = &routes.places[at->parent]) {
@@ -75,7 +75,7 @@ Result<WorkerPlace> parse_place(const std::string& word) {
   if (read != 4 || static_cast<std::size_t>(end) != word.size() || !(slowdown >= 1 && slowdown <= limits::kNodeSlowdownMax) ||
       !is_rate(up) || !is_rate(down) || !(round_trip >= 0 && round_trip <= kRoundTripMax))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] '{}' is not a valid worker placement: SLOWDOWN:UP:DOWN:NANOSECONDS", printable(word))};
+                 fmt::format("'{}' is not a valid worker placement: SLOWDOWN:UP:DOWN:NANOSECONDS", printable(word))};
   return WorkerPlace{{up, down, Nanos(static_cast<std::int64_t>(round_trip))}, slowdown};
 }
 

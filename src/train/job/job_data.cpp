@@ -42,7 +42,7 @@ void fill_in(Job& job, RecordingSurvey survey) {
 Result<DataSet> read_job_data(const Job& job, const std::string& where, const std::vector<std::int64_t>& sample_shape) {
   if (!job.recordings) return read_data_for(job.target, where, job.input ? &*job.input : nullptr, job.classes);
   if (!where.starts_with(kRecordingsPrefix))
-    return Error{ErrorCode::kInvalidArgument, "[data] the job trains on recordings, but this worker's data is not csv:"};
+    return Error{ErrorCode::kInvalidArgument, "the job trains on recordings, but this worker's data is not csv:"};
   TensorSpec input{"", DType::kFloat32, sample_shape};
   input.shape.insert(input.shape.begin(), 1);
   return read_recordings(where, *job.recordings, job.target, job.classes, input);
@@ -75,13 +75,13 @@ Status complete_job(Job& job, WorkersAre where, const Job* resumed, const std::f
     const std::string_view why = job.privacy ? "the training data is private" : "the training data is on the nodes";
     if (job.test_data.empty())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] {}: give {} under `data`, or test data to take them from", why, fmt::join(keys, ", "))};
+                   fmt::format("{}: give {} under `data`, or test data to take them from", why, fmt::join(keys, ", "))};
     if (note) note(fmt::format("{}, so {} come from the test data", why, fmt::join(keys, ", ")));
     wheres.push_back(job.test_data);
   }
   TIDELINE_TRY(RecordingSurvey survey, survey_recordings(wheres, *job.recordings, job.target));
   if (job.target.kind == TargetKind::kClass && job.classes.empty() && survey.classes.size() < 2)
-    return Error{ErrorCode::kInvalidArgument, "[train] the recordings have one class; a classifier needs at least two"};
+    return Error{ErrorCode::kInvalidArgument, "the recordings have one class; a classifier needs at least two"};
   // A column of numbers may also be an identifier, or the answer.
   if (note && job.recordings->input.field_names.empty())
     note(fmt::format("the input has the columns {}; to choose others, set `fields` of data.input",

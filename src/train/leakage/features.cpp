@@ -63,7 +63,7 @@ using NamedTensors = std::map<std::string, TensorView, std::less<>>;
 
 Result<TensorView> tensor_named(const NamedTensors& tensors, const std::string& name) {
   const auto found = tensors.find(name);
-  if (found == tensors.end()) return Error{ErrorCode::kInternal, fmt::format("[privacy] no value for '{}'", printable(name))};
+  if (found == tensors.end()) return Error{ErrorCode::kInternal, fmt::format("no value for '{}'", printable(name))};
   return found->second;
 }
 

@@ -25,7 +25,7 @@ constexpr std::size_t kTestPercent = 15, kValidationPercent = 10;
 // Targets, estimates and residuals of one image that the attacker holds at once.
 constexpr std::size_t kTargetCopies = 7;
 
-Error invalid_images(std::string message) { return {ErrorCode::kInvalidArgument, "[privacy] " + std::move(message)}; }
+Error invalid_images(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 // The model's image input, and how it lies in a tensor.
 struct ImageInput {

@@ -14,7 +14,7 @@ namespace {
 // Only then is the layer's output a sum over the columns, with separate weights for each.
 Status check_first_layer(const std::string& file, const Blocks& blocks) {
   const auto refuse = [](const std::string& why) {
-    return Error{ErrorCode::kUnsupported, "[train] column-parallel needs a fully connected first layer, but " + why};
+    return Error{ErrorCode::kUnsupported, "column-parallel needs a fully connected first layer, but " + why};
   };
   TIDELINE_TRY(const Model model, Model::parse(file, "model", ""));
   const Graph& graph = model.graph();
@@ -47,7 +47,7 @@ class ColumnLearner final : public Learner {
   std::span<float> buffers() override { return model_->net().buffers(); }
   using Learner::gradient;
   Result<Batch> gradient(std::span<const std::uint32_t>, std::uint64_t) override {
-    return Error{ErrorCode::kUnsupported, "[train] a gradient needs the columns of all workers"};
+    return Error{ErrorCode::kUnsupported, "a gradient needs the columns of all workers"};
   }
   Result<Blocks*> blocks() override { return blocks_.get(); }
 

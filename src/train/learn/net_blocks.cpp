@@ -69,9 +69,9 @@ Result<std::vector<NetBlock>> measured_blocks(NetModel& model) {
     blocks.push_back(std::move(block));
   }
   if (blocks.empty() || blocks.back().nodes.last != model.trained_range().last)
-    return Error{ErrorCode::kUnsupported, "[train] the model does not return a row for each sample"};
+    return Error{ErrorCode::kUnsupported, "the model does not return a row for each sample"};
   if (blocks.size() > limits::kTrainBlocksMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("[train] the model has {} blocks; stages support at most {}", blocks.size(),
+    return Error{ErrorCode::kUnsupported, fmt::format("the model has {} blocks; stages support at most {}", blocks.size(),
                                                       limits::kTrainBlocksMax)};
   return blocks;
 }
@@ -85,7 +85,7 @@ Result<std::vector<BlockForm>> forms_of(const Net& net, const std::vector<NetBlo
       const FlatTensor& tensor = net.parameter_list()[place];
       if (std::exchange(is_taken[place], 1) != 0)
         return Error{ErrorCode::kUnsupported,
-                     fmt::format("[train] several blocks use the weight '{}'; in stages each weight belongs to one",
+                     fmt::format("several blocks use the weight '{}'; in stages each weight belongs to one",
                                  printable(tensor.name))};
       form.parameters.push_back({tensor.offset, tensor.count});
     }

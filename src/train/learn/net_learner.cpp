@@ -45,11 +45,11 @@ Result<std::vector<std::int64_t>> sample_shape(const std::string& file, const st
   const Graph& graph = model.graph();
   if (graph.inputs.size() != 1)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[train] {} has {} inputs; a model with one is trained", printable(name), graph.inputs.size())};
+                 fmt::format("{} has {} inputs; a model with one is trained", printable(name), graph.inputs.size())};
   const std::vector<std::int64_t>& shape = graph.tensor(graph.inputs.front()).spec.shape;
   if (shape.size() < 2 || std::any_of(shape.begin() + 1, shape.end(), [](std::int64_t dim) { return dim <= 0; }))
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[train] the input of {} is {}; every dimension but the first must be known", printable(name),
+                 fmt::format("the input of {} is {}; every dimension but the first must be known", printable(name),
                              describe(graph.tensor(graph.inputs.front()).spec))};
   return std::vector<std::int64_t>(shape.begin() + 1, shape.end());
 }
@@ -191,7 +191,7 @@ Result<double> NetModel::measure_clip(const DataSet& data) {
   // As short as a person would write it.
   const double clip = std::stod(fmt::format("{:.3g}", norms[norms.size() / 2]));
   if (clip <= 0)
-    return Error{ErrorCode::kInvalidArgument, "[train] most features in front of the noise are zero: give its `clip`"};
+    return Error{ErrorCode::kInvalidArgument, "most features in front of the noise are zero: give its `clip`"};
   front_->set_clip(clip);
   return clip;
 }
@@ -269,7 +269,7 @@ Status NetModel::fits(const DataSet& data, std::span<const std::uint32_t> rows) 
   for (const std::uint32_t row : rows)
     if (data.labels[row] < 0 || data.labels[row] >= classes)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] sample {} has the label {}; the model has {} classes (0 to {})", row, data.labels[row],
+                   fmt::format("sample {} has the label {}; the model has {} classes (0 to {})", row, data.labels[row],
                                classes, classes - 1)};
   return {};
 }
@@ -367,12 +367,12 @@ Result<Learner::Batch> NetModel::gradient(const DataSet& data, std::span<const s
 Result<std::unique_ptr<Learner>> make_net_learner(std::unique_ptr<NetModel> model, std::shared_ptr<const DataSet> data,
                                                   std::vector<std::uint32_t> rows, std::optional<Teaching> teaching) {
   if (data == nullptr) rows.clear();
-  if (rows.empty() && data != nullptr) return Error{ErrorCode::kInvalidArgument, "[train] a worker has no samples"};
+  if (rows.empty() && data != nullptr) return Error{ErrorCode::kInvalidArgument, "a worker has no samples"};
   // Samples without targets were checked when the teacher ran on them.
   if (data != nullptr && !(teaching && model->target().kind == TargetKind::kValues && data->targets.empty()))
     TIDELINE_CHECK_OK(model->fits(*data, rows));
   if (teaching && (teaching->probabilities.empty() || teaching->probabilities.size() % rows.size() != 0))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] a teacher's {} predictions do not match the {} samples",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("a teacher's {} predictions do not match the {} samples",
                                                           teaching->probabilities.size(), rows.size())};
   return std::unique_ptr<Learner>(
       std::make_unique<NetLearner>(std::move(model), std::move(data), std::move(rows), std::move(teaching)));

@@ -33,7 +33,7 @@ Status check_no_shared_weight(const Graph& graph, const std::vector<bool>& is_be
     if (tensor.is_initializer && tensor.weight_elements > 0 && std::ranges::any_of(tensor.consumers, is_frozen) &&
         std::ranges::any_of(tensor.consumers, is_trained))
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[train] layers on both sides of the noise share the weight '{}'", printable(tensor.spec.name))};
+                   fmt::format("layers on both sides of the noise share the weight '{}'", printable(tensor.spec.name))};
   return {};
 }
 
@@ -65,7 +65,7 @@ Result<std::string> model_behind(const Model& model, const std::vector<bool>& is
 Result<NoisyFront::Split> NoisyFront::split(const std::string& file, const std::string& name, const NoiseSection& section,
                                             const std::vector<std::int64_t>& sample_shape, const std::string& output) {
   TIDELINE_TRY(const Model whole, Model::parse(file, name, ""));
-  if (whole.graph().outputs.empty()) return Error{ErrorCode::kUnsupported, "[train] the model has no output"};
+  if (whole.graph().outputs.empty()) return Error{ErrorCode::kUnsupported, "the model has no output"};
   const std::string trained = output.empty() ? whole.graph().tensor(whole.graph().outputs.front()).spec.name : output;
   TIDELINE_TRY(const Model model, Model::parse(file, name, "", {.outputs = {trained}}));
   const Graph& graph = model.graph();
@@ -105,7 +105,7 @@ Result<std::vector<Tensor>> NoisyFront::clean_features(const Tensor& batch) {
   TIDELINE_TRY(const auto pass, net_->forward(net_->whole(), {view(batch)}, {.gradients = false}));
   for (const Tensor& tensor : pass->outputs()) {
     if (tensor.spec.shape.empty() || tensor.spec.shape.front() != batch.spec.shape.front())
-      return Error{ErrorCode::kUnsupported, fmt::format("[train] the first dimension of '{}' is not the batch: put the noise "
+      return Error{ErrorCode::kUnsupported, fmt::format("the first dimension of '{}' is not the batch: put the noise "
                                                         "after another block",
                                                         printable(tensor.spec.name))};
     add(tensor);

@@ -12,7 +12,7 @@
 namespace tideline::train {
 namespace {
 
-Error refused(std::string what) { return {ErrorCode::kInvalidArgument, "[train] " + std::move(what)}; }
+Error refused(std::string what) { return {ErrorCode::kInvalidArgument, std::move(what)}; }
 
 bool is_amount(double value) { return std::isfinite(value) && value >= 0; }
 
@@ -56,7 +56,7 @@ class Programme {
     for (std::uint32_t machines = 2; machines <= question_.machines; ++machines)
       if (cell(layers, machines).period < cell(layers, used).period) used = machines;
     if (question_.fits && std::isinf(cell(layers, used).period))
-      return Error{ErrorCode::kInfeasible, "[train] no partition fits"};
+      return Error{ErrorCode::kInfeasible, "no partition fits"};
     return read(used);
   }
 

@@ -180,19 +180,19 @@ TEST(Partition, RefusesWhatIsNoQuestion) {
     return found ? std::string() : found.error().message;
   };
   EXPECT_EQ(code({{layer}, 1, 1, true}), "");
-  EXPECT_EQ(code({{}, 1, 1, true}), "[train] a pipeline has 1 to 1024 layers, not 0");
-  EXPECT_EQ(code({std::vector<PipelineLayer>(1025, layer), 1, 1, true}), "[train] a pipeline has 1 to 1024 layers, not 1025");
-  EXPECT_EQ(code({{layer}, 0, 1, true}), "[train] a pipeline has 1 to 64 machines, not 0");
-  EXPECT_EQ(code({{layer}, 65, 1, true}), "[train] a pipeline has 1 to 64 machines, not 65");
+  EXPECT_EQ(code({{}, 1, 1, true}), "a pipeline has 1 to 1024 layers, not 0");
+  EXPECT_EQ(code({std::vector<PipelineLayer>(1025, layer), 1, 1, true}), "a pipeline has 1 to 1024 layers, not 1025");
+  EXPECT_EQ(code({{layer}, 0, 1, true}), "a pipeline has 1 to 64 machines, not 0");
+  EXPECT_EQ(code({{layer}, 65, 1, true}), "a pipeline has 1 to 64 machines, not 65");
   for (const double link : {0.0, -1.0, infinite})
-    EXPECT_EQ(code({{layer}, 1, link, true}), "[train] a link needs bytes per second above 0") << link;
+    EXPECT_EQ(code({{layer}, 1, link, true}), "a link needs bytes per second above 0") << link;
   for (const PipelineLayer& wrong : {PipelineLayer{-1, 1, 1}, PipelineLayer{1, infinite, 1}, PipelineLayer{1, 1, infinite}})
-    EXPECT_EQ(code({{layer, wrong}, 1, 1, true}), "[train] layer 1 needs numbers that are finite and not negative");
-  const std::string unlike = "[train] machines of different speeds need a slowness above 0 each, and stages without replicas";
+    EXPECT_EQ(code({{layer, wrong}, 1, 1, true}), "layer 1 needs numbers that are finite and not negative");
+  const std::string unlike = "machines of different speeds need a slowness above 0 each, and stages without replicas";
   EXPECT_EQ(code({{layer}, 2, 1, false, {1}}), unlike);
   EXPECT_EQ(code({{layer}, 2, 1, false, {1, 0}}), unlike);
   EXPECT_EQ(code({{layer}, 2, 1, true, {1, 1}}), unlike);
-  EXPECT_EQ(code({{{most, 1, 1}, {most, 1, 1}}, 2, 1, true}), "[train] the sum of the layers' numbers overflows");
+  EXPECT_EQ(code({{{most, 1, 1}, {most, 1, 1}}, 2, 1, true}), "the sum of the layers' numbers overflows");
 }
 
 }  // namespace

@@ -70,7 +70,7 @@ Result<Message> decode_train(std::span<const std::byte> meta, std::uint64_t payl
   TIDELINE_CHECK_OK(reader.status());
   if (!fits_train_payload(message, payload_bytes))
     return Error{ErrorCode::kCorrupt,
-                 fmt::format("[train] {} has a payload of another size than it may", to_string(Message::kType))};
+                 fmt::format("{} has a payload of another size than it may", to_string(Message::kType))};
   return message;
 }
 
@@ -82,7 +82,7 @@ Result<Message> decode_train(const Frame& frame) {
     return wire::to_error(error);
   }
   return Error{ErrorCode::kCorrupt,
-               fmt::format("[train] expected {}, got {}", to_string(Message::kType), to_string(frame.header.type))};
+               fmt::format("expected {}, got {}", to_string(Message::kType), to_string(frame.header.type))};
 }
 
 template <class Message>
@@ -92,7 +92,7 @@ Status send_train(Channel& channel, std::uint64_t id, const Message& message, Co
   std::uint64_t bytes = 0;
   for (const auto& piece : payload) bytes += piece.size();
   if (!fits_train_payload(message, bytes))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] {} cannot carry {} bytes", to_string(Message::kType), bytes)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} cannot carry {} bytes", to_string(Message::kType), bytes)};
   return channel.send_frame(id, Message::kType, meta, payload, deadline);
 }
 

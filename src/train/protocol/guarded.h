@@ -16,9 +16,9 @@ Status guarded(const Work& work) {
     work();
     return {};
   } catch (const std::bad_alloc&) {
-    return Error{ErrorCode::kOverloaded, "[train] out of memory"};
+    return Error{ErrorCode::kOverloaded, "out of memory"};
   } catch (const std::exception& error) {
-    return Error{ErrorCode::kInternal, std::string("[train] ") + error.what()};
+    return Error{ErrorCode::kInternal, std::string(error).what()};
   }
 }
 

@@ -24,7 +24,7 @@ Result<std::uint32_t> worker_of_name(std::string_view name) {
     const auto [end, status] = std::from_chars(digits.data(), digits.data() + digits.size(), worker);
     if (status == std::errc() && end == digits.data() + digits.size() && worker < limits::kTrainWorkersMax) return worker;
   }
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[train] '{}' is not a worker", printable(name))};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is not a worker", printable(name))};
 }
 
 std::string format_member_address(const MemberAddress& member) {

@@ -125,7 +125,7 @@ std::vector<std::byte> write_names(std::span<const std::string> names) {
 }
 
 Result<std::vector<std::string>> read_names(std::span<const std::byte> bytes) {
-  const Error wrong{ErrorCode::kCorrupt, "[train] the received data is not a list of class names"};
+  const Error wrong{ErrorCode::kCorrupt, "the received data is not a list of class names"};
   std::vector<std::string> names;
   while (!bytes.empty()) {
     const auto end = std::find(bytes.begin(), bytes.end(), std::byte{0});

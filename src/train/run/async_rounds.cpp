@@ -120,7 +120,7 @@ class AsyncRun final : public TrainingRun {
     auto answer = crew_.next(deadline);
     if (!answer) {
       if (!is_in_vain || is_cancelled() || std::chrono::steady_clock::now() < deadline) return {};
-      return Error{ErrorCode::kDeadlineExceeded, "[train] none of the workers responds any more"};
+      return Error{ErrorCode::kDeadlineExceeded, "none of the workers responds any more"};
     }
     return judge(std::move(*answer), record);
   }

@@ -73,7 +73,7 @@ class CentralRun final : public TrainingRun {
     }
     if (now - *in_vain_since_ >= long_patience())
       return Error{ErrorCode::kInfeasible,
-                   fmt::format("[train] no update could be used in round {} for {:.0f} s: {}", round_ + 1,
+                   fmt::format("no update could be used in round {} for {:.0f} s: {}", round_ + 1,
                                std::chrono::duration<double>(now - *in_vain_since_).count(), why_in_vain_)};
     (void)crew_.next(now + kPause);
     return {};
@@ -231,7 +231,7 @@ class CentralRun final : public TrainingRun {
 
 Result<std::unique_ptr<TrainingRun>> make_central_run(const Job& job, const TrainOptions& options, Crew& crew) {
   if (job.privacy && options.size.buffers > 0)
-    return Error{ErrorCode::kUnsupported, fmt::format("[train] this model has {} running statistics (batch normalisation), which "
+    return Error{ErrorCode::kUnsupported, fmt::format("this model has {} running statistics (batch normalisation), which "
                                                       "noise would make meaningless; privacy needs a model without them",
                                                       options.size.buffers)};
   auto run = std::make_unique<CentralRun>(job, options, crew);

@@ -20,7 +20,7 @@ constexpr std::uint64_t kOldestCheckpointVersion = 1;
 constexpr std::size_t kCrcBytes = 4;
 
 Error corrupt_checkpoint(std::string_view why) {
-  return {ErrorCode::kCorrupt, fmt::format("[train] the checkpoint is damaged: {}", why)};
+  return {ErrorCode::kCorrupt, fmt::format("the checkpoint is damaged: {}", why)};
 }
 
 void put_bytes(StateWriter& to, std::span<const std::byte> bytes) {
@@ -86,7 +86,7 @@ void write_records(std::span<const RoundRecord> records, StateWriter& to) {
 
 Result<std::vector<RoundRecord>> read_records(StateReader& from, std::uint64_t max) {
   TIDELINE_TRY(const std::uint64_t count, from.number());
-  if (count > max) return Error{ErrorCode::kCorrupt, "[train] more rounds are recorded than a run may have"};
+  if (count > max) return Error{ErrorCode::kCorrupt, "more rounds are recorded than a run may have"};
   std::vector<RoundRecord> records;
   for (std::uint64_t k = 0; k < count; ++k) {
     std::uint64_t fields[11];
@@ -94,7 +94,7 @@ Result<std::vector<RoundRecord>> read_records(StateReader& from, std::uint64_t m
       TIDELINE_TRY(field, from.number());
     }
     const auto real = [&](std::size_t i) { return std::bit_cast<double>(fields[i]); };
-    if (fields[2] > 7 || (fields[2] & 5) == 5) return Error{ErrorCode::kCorrupt, "[train] a recorded round has unknown marks"};
+    if (fields[2] > 7 || (fields[2] & 5) == 5) return Error{ErrorCode::kCorrupt, "a recorded round has unknown marks"};
     RoundRecord record{.round = fields[0], .loss = real(1)};
     if ((fields[2] & 1) != 0) record.accuracy = real(3);
     if ((fields[2] & 2) != 0) record.test_loss = real(4);
@@ -134,14 +134,14 @@ std::vector<std::byte> write_checkpoint(const Checkpoint& checkpoint) {
 Result<Checkpoint> parse_checkpoint(std::span<const std::byte> bytes) {
   if (bytes.size() < kCheckpointMagic.size() + sizeof(std::uint64_t) + kCrcBytes ||
       std::memcmp(bytes.data(), kCheckpointMagic.data(), kCheckpointMagic.size()) != 0)
-    return Error{ErrorCode::kCorrupt, "[train] this is not a checkpoint of a training run"};
+    return Error{ErrorCode::kCorrupt, "this is not a checkpoint of a training run"};
   const auto body = bytes.first(bytes.size() - kCrcBytes);
   if (wire::load_le<std::uint32_t>(bytes.data() + body.size()) != wire::crc32c(body))
     return corrupt_checkpoint("its checksum is wrong");
   StateReader from(body.subspan(kCheckpointMagic.size()));
   TIDELINE_TRY(const std::uint64_t version, from.number());
   if (version < kOldestCheckpointVersion || version > kCheckpointVersion)
-    return Error{ErrorCode::kUnsupported, fmt::format("[train] this build reads checkpoints of versions {} to {}, found {}",
+    return Error{ErrorCode::kUnsupported, fmt::format("this build reads checkpoints of versions {} to {}, found {}",
                                                       kOldestCheckpointVersion, kCheckpointVersion, version)};
   return read_body(from, version);
 }
@@ -156,7 +156,7 @@ Status make_checkpoint_folder(const std::string& folder) {
   file.read(start.data(), static_cast<std::streamsize>(start.size()));
   if (start == kCheckpointMagic) return {};
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[train] {} exists and is not a checkpoint: name another folder under `checkpoint`",
+               fmt::format("{} exists and is not a checkpoint: name another folder under `checkpoint`",
                            printable(checkpoint_path(folder)))};
 }
 
@@ -184,11 +184,11 @@ Status check_resumable(const Checkpoint& checkpoint, const Job& job) {
   if (job.classes.empty() || before.classes.empty()) before.classes = job.classes;
   if (before != job)
     return Error{ErrorCode::kInvalidArgument,
-                 "[train] the checkpoint belongs to another job: only rounds, epochs, processes, deadlines, evaluate and "
+                 "the checkpoint belongs to another job: only rounds, epochs, processes, deadlines, evaluate and "
                  "checkpoint may be changed; restart without --resume"};
   if (checkpoint.worker_states.size() != job.workers || (job.epochs == 0 && checkpoint.round > job.rounds))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] the checkpoint is of {} workers after {} rounds; the job has {} and ends after {}",
+                 fmt::format("the checkpoint is of {} workers after {} rounds; the job has {} and ends after {}",
                              checkpoint.worker_states.size(), checkpoint.round, job.workers, job.rounds)};
   return {};
 }

@@ -84,10 +84,10 @@ Status TrainingRun::wait_for_somebody() {
     if (!crew_.able().empty() || is_cancelled()) return {};
     if (crew_.alive() == 0 && !crew_.may_return())
       return Error{ErrorCode::kDisconnected,
-                   "[train] no worker is left: all were lost, or sent updates that are not finite (a lower rate may help)"};
+                   "no worker is left: all were lost, or sent updates that are not finite (a lower rate may help)"};
     (void)crew_.next(std::min(deadline, deadline_in(kLookForLost)));
     if (std::chrono::steady_clock::now() >= deadline)
-      return Error{ErrorCode::kDeadlineExceeded, fmt::format("[train] none of {} workers has responded for {:.0f} s",
+      return Error{ErrorCode::kDeadlineExceeded, fmt::format("none of {} workers has responded for {:.0f} s",
                                                              crew_.alive(), std::chrono::duration<double>(wait).count())};
   }
 }
@@ -134,11 +134,11 @@ bool has_central_rounds(const Job& job) {
 
 Result<TrainReport> run_training(const Job& given, const TrainOptions& options) {
   if (options.model.size() != options.size.all())
-    return Error{ErrorCode::kInvalidArgument, "[train] the initial weights do not match the model's size"};
+    return Error{ErrorCode::kInvalidArgument, "the initial weights do not match the model's size"};
   if (options.resume) {
     TIDELINE_CHECK_OK(check_resumable(*options.resume, given));
     if (options.resume->model.size() != options.size.all())
-      return Error{ErrorCode::kInvalidArgument, "[train] the checkpoint has a different model than the job"};
+      return Error{ErrorCode::kInvalidArgument, "the checkpoint has a different model than the job"};
   }
   // Before hours have gone by, not after.
   if (!given.checkpoint_folder.empty()) {
@@ -156,7 +156,7 @@ Result<TrainReport> run_training(const Job& given, const TrainOptions& options) 
   job.classes = crew->classes();
   if (options.resume && options.resume->round > job.rounds)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] {} epochs of these data are {} rounds, and the checkpoint is after {}", job.epochs,
+                 fmt::format("{} epochs of these data are {} rounds, and the checkpoint is after {}", job.epochs,
                              job.rounds, options.resume->round)};
   if (options.on_summaries) TIDELINE_CHECK_OK(options.on_summaries(crew->summaries(options.model)));
   if (options.on_start) options.on_start(job.rounds);

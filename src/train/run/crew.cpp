@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
-#include "core/base/module_tags.h"
 #include "core/base/text.h"
 #include "train/protocol/guarded.h"
 #include "train/run/arrivals.h"
@@ -28,7 +27,7 @@ SharedBytes shared(std::span<const std::byte> bytes) {
 }
 
 Error of_worker(std::uint32_t worker, const Error& error) {
-  return {error.code, fmt::format("[train] worker {}: {}", worker, error.message)};
+  return {error.code, fmt::format("worker {}: {}", worker, error.message)};
 }
 
 // Reading data and loading a library take their time.
@@ -63,7 +62,7 @@ Crew::Crew(const Job& job, const TrainOptions& options)
 Result<std::unique_ptr<Crew>> Crew::call(const Job& job, const TrainOptions& options) {
   if (options.workers.size() != job.workers)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] the job has {} workers, but {} were given", job.workers, options.workers.size())};
+                 fmt::format("the job has {} workers, but {} were given", job.workers, options.workers.size())};
   std::unique_ptr<Crew> crew(new Crew(job, options));
   for (const auto& [worker, error] : options.absent) TIDELINE_CHECK_OK(crew->start_without(worker, error));
   TIDELINE_CHECK_OK(crew->find_classes());
@@ -101,8 +100,8 @@ Status Crew::start_without(std::uint32_t worker, const Error& error) {
   const std::size_t needed = quorum_of(job_.deadlines.quorum, job_.workers);
   if (needed == job_.workers) return of_worker(worker, error);
   if (std::cmp_less(std::ranges::count(places_, false, &Place::is_missing), needed))
-    return Error{error.code, fmt::format("[train] the quorum of {} is not met: {}: {}", needed, name_of(worker), error.message)};
-  tell(fmt::format("starting without {}: {}", name_of(worker), printable(without_tags(error.message), 400)));
+    return Error{error.code, fmt::format("the quorum of {} is not met: {}: {}", needed, name_of(worker), error.message)};
+  tell(fmt::format("starting without {}: {}", name_of(worker), printable(error.message, 400)));
   set_away(worker);
   call_later(place);
   if (place.link != nullptr && !place.is_called) place.link->shutdown();
@@ -199,12 +198,12 @@ Result<Answer> Crew::next_called(SteadyTime deadline) {
   const bool probes = job_.new_head || lists_classes;
   while (true) {
     auto answer = answers_.pop(probes ? std::min(deadline, deadline_in(pause)) : deadline);
-    if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[train] interrupted"};
+    if (options_.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     if (answer && places_[answer->worker].is_silent)
       answer->status = Error{ErrorCode::kDeadlineExceeded, "it has stopped responding"};
     if (answer) return std::move(*answer);
     if (std::chrono::steady_clock::now() >= deadline)
-      return Error{ErrorCode::kDeadlineExceeded, "[train] not every worker was ready before the timeout"};
+      return Error{ErrorCode::kDeadlineExceeded, "not every worker was ready before the timeout"};
     if (probes) drop_silent();
   }
 }
@@ -289,7 +288,7 @@ void Crew::settle_call(const Answer& answer) {
     // An unreachable worker has a new port, and so a new message, each time.
     const bool has_answered = good.error().code != ErrorCode::kDisconnected && good.error().code != ErrorCode::kDeadlineExceeded;
     if (place.is_missing && has_answered && std::exchange(place.obstacle, good.error().message) != good.error().message)
-      tell(fmt::format("{} cannot join: {}", name_of(answer.worker), printable(without_tags(place.obstacle), 400)));
+      tell(fmt::format("{} cannot join: {}", name_of(answer.worker), printable(place.obstacle, 400)));
     place.link->shutdown();
     return call_later(place);
   }
@@ -480,7 +479,7 @@ Result<Answer> Crew::fetch(std::uint32_t worker, TrainFetch fetch) {
   auto answer = next_of(worker, deadline_in(std::chrono::duration_cast<std::chrono::nanoseconds>(job_.deadlines.patience)));
   if (!answer) {
     lose(worker, "it timed out");
-    return Error{ErrorCode::kDeadlineExceeded, fmt::format("[train] worker {} timed out", worker)};
+    return Error{ErrorCode::kDeadlineExceeded, fmt::format("worker {} timed out", worker)};
   }
   if (!answer->status) return of_worker(worker, answer->status.error());
   return std::move(*answer);
@@ -501,7 +500,7 @@ std::vector<std::vector<std::byte>> Crew::fetch_states(bool commit) {
 Result<std::vector<float>> Crew::fetch_model(std::uint32_t worker, bool commit) {
   TIDELINE_TRY(Answer answer, fetch(worker, {.what = TrainFetch::What::kModel, .commit = commit}));
   if (answer.numbers.size() != options_.size.all())
-    return Error{ErrorCode::kCorrupt, fmt::format("[train] worker {} sent a model of the wrong size", worker)};
+    return Error{ErrorCode::kCorrupt, fmt::format("worker {} sent a model of the wrong size", worker)};
   return std::move(answer.numbers);
 }
 

@@ -78,7 +78,7 @@ class BrokenCallers final : public Listener {
  public:
   explicit BrokenCallers(Listener& inner) : inner_(inner) {}
   Result<std::unique_ptr<Connection>> accept(SteadyTime deadline) override {
-    if (broken_ > 0) return Error{--broken_ % 2 == 0 ? ErrorCode::kInternal : ErrorCode::kOverloaded, "[test] host is down"};
+    if (broken_ > 0) return Error{--broken_ % 2 == 0 ? ErrorCode::kInternal : ErrorCode::kOverloaded, "host is down"};
     return inner_.accept(deadline);
   }
   Address address() const override { return inner_.address(); }
@@ -416,7 +416,7 @@ TEST(HostileCoordinator, ALearnerThatThrowsIsAnError) {
   };
   const auto report = run.run();
   ASSERT_TRUE(report) << report.error().message;
-  EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 1 is quarantined: [train] out of memory")));
+  EXPECT_THAT(report->news, ElementsAre(HasSubstr("worker 1 is quarantined: out of memory")));
   EXPECT_EQ(report->rounds.back().workers, 2U);
 }
 

@@ -44,7 +44,7 @@ class PeerRun final : public TrainingRun {
   Status update_model() override {
     const bool commit = take_commit();
     const std::vector<std::uint32_t> members = crew_.able();
-    if (members.empty()) return Error{ErrorCode::kDisconnected, "[train] no worker is left"};
+    if (members.empty()) return Error{ErrorCode::kDisconnected, "no worker is left"};
     std::vector<double> sums(options_.size.all(), 0);
     std::size_t count = 0;
     for (const std::uint32_t worker : members) {
@@ -56,7 +56,7 @@ class PeerRun final : public TrainingRun {
       for (std::size_t i = 0; i < sums.size(); ++i) sums[i] += static_cast<double>((*model)[i]);
       ++count;
     }
-    if (count == 0) return Error{ErrorCode::kDisconnected, "[train] no worker is left that has the model"};
+    if (count == 0) return Error{ErrorCode::kDisconnected, "no worker is left that has the model"};
     for (std::size_t i = 0; i < sums.size(); ++i) model_[i] = static_cast<float>(sums[i] / static_cast<double>(count));
     return {};
   }
@@ -83,10 +83,10 @@ class PeerRun final : public TrainingRun {
     while (true) {
       std::vector<std::uint32_t> members = crew_.able();
       if (members.size() >= least) return members;
-      if (is_cancelled()) return Error{ErrorCode::kCancelled, "[train] interrupted"};
+      if (is_cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       if (members.empty() || !crew_.may_return() || std::chrono::steady_clock::now() >= deadline)
         return Error{ErrorCode::kDisconnected,
-                     fmt::format("[train] {} workers are left; {} needs at least {}", members.size(), job_.strategy.name, least)};
+                     fmt::format("{} workers are left; {} needs at least {}", members.size(), job_.strategy.name, least)};
       (void)crew_.next(std::min(deadline, deadline_in(kLookForReturned)));
       welcome_back();
     }
@@ -109,7 +109,7 @@ class PeerRun final : public TrainingRun {
       }
       if (crew_.able().size() < members.size()) continue;
       if (++in_vain == kAttemptsInVain)
-        return Error{ErrorCode::kDisconnected, fmt::format("[train] round {} failed {} times: {}", round_ + 1, in_vain,
+        return Error{ErrorCode::kDisconnected, fmt::format("round {} failed {} times: {}", round_ + 1, in_vain,
                                                            round_ == 0 ? with_nat_hint(last_failure_) : last_failure_)};
     }
   }

@@ -121,7 +121,7 @@ void PeerNetwork::drop_outgoing() {
 Status PeerNetwork::begin(std::uint64_t round, std::uint32_t attempt, const std::vector<TrainWork::Member>& members) {
   const auto mine = std::find_if(members.begin(), members.end(), [&](const auto& member) { return member.worker == worker_; });
   if (mine == members.end())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] worker {} is not a member of its own round", worker_)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("worker {} is not a member of its own round", worker_)};
   if (attempt > 0 || any_outgoing_ended()) drop_outgoing();
   round_ = round;
   attempt_ = attempt;
@@ -162,7 +162,7 @@ void PeerNetwork::hang_up() {
 }
 
 Error PeerNetwork::out_of_reach(std::size_t rank, const Error& error) const {
-  return {ErrorCode::kDisconnected, fmt::format("[train] worker {} is unreachable: {}", members_[rank].worker, error.message)};
+  return {ErrorCode::kDisconnected, fmt::format("worker {} is unreachable: {}", members_[rank].worker, error.message)};
 }
 
 Status PeerNetwork::send_bytes(std::size_t to, std::uint32_t step, std::span<const std::byte> bytes) {
@@ -177,7 +177,7 @@ Status PeerNetwork::send_bytes(std::size_t to, std::uint32_t step, std::span<con
 
 Error PeerNetwork::accuse(std::size_t from, std::string_view what) {
   accused_ = members_[from].worker;
-  return {ErrorCode::kCorrupt, fmt::format("[train] worker {} sent {}", members_[from].worker, what)};
+  return {ErrorCode::kCorrupt, fmt::format("worker {} sent {}", members_[from].worker, what)};
 }
 
 Result<Buffer> PeerNetwork::receive_bytes(std::size_t from, std::uint32_t step) {
@@ -190,7 +190,7 @@ Result<PeerNetwork::Piece> PeerNetwork::next(std::size_t from, std::chrono::nano
   const std::uint32_t worker = members_[from].worker;
   const SteadyTime deadline = deadline_in(std::min(patience_, within));
   const auto gone = [&](std::string_view why) {
-    return Error{ErrorCode::kDisconnected, fmt::format("[train] worker {} {}", worker, why)};
+    return Error{ErrorCode::kDisconnected, fmt::format("worker {} {}", worker, why)};
   };
   std::unique_lock lock(mutex_);
   while (true) {
@@ -216,7 +216,7 @@ Result<PeerNetwork::Piece> PeerNetwork::next(std::size_t from, std::chrono::nano
     lock.unlock();
     const bool is_broken = any_outgoing_ended(), is_over = is_over_();
     lock.lock();
-    if (is_over) return Error{ErrorCode::kDisconnected, "[train] this exchange was cancelled"};
+    if (is_over) return Error{ErrorCode::kDisconnected, "this exchange was cancelled"};
     if (is_broken) return gone("may never send: a member behind this one has left");
   }
 }

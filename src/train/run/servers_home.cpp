@@ -48,14 +48,14 @@ class ServersHome final : public ModelHome {
   Status set_up() {
     if (options_.servers.size() != servers_.size())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[train] the job has {} servers, but {} were given", servers_.size(), options_.servers.size())};
+                   fmt::format("the job has {} servers, but {} were given", servers_.size(), options_.servers.size())};
     const SteadyTime deadline = deadline_in(limits::kTrainWorkerStart);
     for (std::size_t s = 0; s < servers_.size(); ++s) {
       Server& server = servers_[s];
       server.member = {static_cast<std::uint32_t>(job_.workers + s),
                        format_member_address({options_.servers[s], options_.node_of(job_.workers + s)})};
       if (const Status called = call(server, deadline); !called)
-        return Error{called.error().code, fmt::format("[train] server {}: {}", s, called.error().message)};
+        return Error{called.error().code, fmt::format("server {}: {}", s, called.error().message)};
     }
     TIDELINE_TRY(const auto states, first_states());
     for (std::size_t range = 0; range < ranges_.size(); ++range)
@@ -67,7 +67,7 @@ class ServersHome final : public ModelHome {
         // A job takes its second step only after every range has taken the first.
         if (shared_steps_ > 1 && served.age == 0)
           return Error{ErrorCode::kNotFound,
-                       fmt::format("[train] server {} has lost its part of namespace '{}'; choose another namespace, or restart "
+                       fmt::format("server {} has lost its part of namespace '{}'; choose another namespace, or restart "
                                    "all of its servers",
                                    s, job_.servers.name_space)};
       }
@@ -135,7 +135,7 @@ class ServersHome final : public ModelHome {
     model.resize(options_.size.all());
     return pull(TrainFetch::What::kModel, [&](std::size_t range, std::span<const std::byte> bytes) -> Status {
       if (bytes.size() != ranges_[range].size.all() * sizeof(float))
-        return Error{ErrorCode::kCorrupt, "[train] a server sent the wrong range of the model"};
+        return Error{ErrorCode::kCorrupt, "a server sent the wrong range of the model"};
       std::memcpy(model.data() + ranges_[range].first, bytes.data(), bytes.size());
       return {};
     });
@@ -223,7 +223,7 @@ class ServersHome final : public ModelHome {
 
   static Error half_moved(std::string_view why) {
     return {ErrorCode::kDisconnected,
-            fmt::format("[train] a part of the model has taken a step that the others cannot take: {}; resume from a checkpoint",
+            fmt::format("a part of the model has taken a step that the others cannot take: {}; resume from a checkpoint",
                         why)};
   }
 
@@ -257,7 +257,7 @@ class ServersHome final : public ModelHome {
   Status check_chains() const {
     for (std::size_t range = 0; range < chains_.size(); ++range)
       if (chains_[range].empty())
-        return Error{ErrorCode::kDisconnected, fmt::format("[train] range {} of the model is lost with all {} servers that had "
+        return Error{ErrorCode::kDisconnected, fmt::format("range {} of the model is lost with all {} servers that had "
                                                            "it; set more replicas, or resume from a checkpoint",
                                                            range, job_.servers.replicas + 1)};
     return {};

@@ -35,7 +35,7 @@ Result<std::size_t> stage_piece_bytes(const Job& job, Learner& learner) {
   const std::size_t numbers = StageRule::piece_numbers(job, *blocks);
   if (numbers > limits::kTrainUpdateBytesMax / sizeof(float) - kEncodedHeadBytesMax)
     return Error{ErrorCode::kInvalidArgument,
-                 "[train] the data sent between stages would exceed 1 GiB: take a smaller batch, or more micro-batches"};
+                 "the data sent between stages would exceed 1 GiB: take a smaller batch, or more micro-batches"};
   return numbers * sizeof(float) + kEncodedHeadBytesMax;
 }
 

@@ -139,7 +139,7 @@ Status StageLinks::finish() {
     return !failure_ || std::all_of(lines_.begin(), lines_.end(), [](const auto& each) { return each.second->parcels.empty(); });
   };
   while (!changed_.wait_for(lock, kLeaveLook, has_left))
-    if (network_.is_over()) return Error{ErrorCode::kDisconnected, "[train] this exchange was cancelled"};
+    if (network_.is_over()) return Error{ErrorCode::kDisconnected, "this exchange was cancelled"};
   return failure_;
 }
 

@@ -26,13 +26,13 @@ Result<StagePlan> plan_of_stated_cuts(const Job& job, std::span<const BlockForm>
   const std::vector<std::uint32_t>& cuts = job.strategy.cuts;
   if (cuts.back() >= forms.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] the model has cuts 1 to {} between its blocks, and the job names {}", forms.size() - 1,
+                 fmt::format("the model has cuts 1 to {} between its blocks, and the job names {}", forms.size() - 1,
                              cuts.back())};
   if (const std::uint32_t least = least_first_blocks(forms); cuts.front() < least)
     return Error{
         ErrorCode::kInvalidArgument,
         fmt::format(
-            "[train] the blocks before cut {} have no weights, so raw samples would be sent: begin with cut {} or a later one",
+            "the blocks before cut {} have no weights, so raw samples would be sent: begin with cut {} or a later one",
             cuts.front(), least)};
   const bool has_replicas = !job.strategy.replicas.empty();
   const ReplicatedStages row{has_replicas ? job.strategy.replicas : std::vector<std::uint32_t>(cuts.size() + 1, 1)};
@@ -86,7 +86,7 @@ Status check_memory(const Job& job, std::span<const BlockForm> forms, const Stag
     const Bytes needed = needs.of(range, row.replicas[stage], row.members() - row.first_of(stage));
     if (const std::uint32_t worker = plan.workers[member]; needed > memory[worker])
       return Error{ErrorCode::kInfeasible,
-                   fmt::format("[train] the stage between cuts {} and {} needs about {} of memory, and worker {} has {}: change "
+                   fmt::format("the stage between cuts {} and {} needs about {} of memory, and worker {} has {}: change "
                                "`cuts` or lower `batch`",
                                range.first, range.end, format_bytes(needed), worker, format_bytes(memory[worker]))};
   }
@@ -149,7 +149,7 @@ Result<StagePlan> plan_stages(const Job& job, std::span<const BlockForm> forms, 
   const auto partition = best_partition(question, job.strategy.name == "pipedream");
   if (!partition && partition.error().code == ErrorCode::kInfeasible)
     return Error{ErrorCode::kInfeasible,
-                 fmt::format("[train] the model needs about {} of memory, and no cuts fit it into the workers that are up ({}): "
+                 fmt::format("the model needs about {} of memory, and no cuts fit it into the workers that are up ({}): "
                              "add workers or lower `batch`",
                              format_bytes(needs.of({0, cut_at(question.layers.size())}, 1, 1)), workers.size())};
   if (!partition) return partition.error();

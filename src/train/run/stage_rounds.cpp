@@ -150,8 +150,8 @@ class StagedRun final : public TrainingRun {
       if (std::ranges::binary_search(able, worker))
         return plan_stages(job_, options_.blocks, times_, worker, able, options_.memory);
     }
-    return Error{ErrorCode::kDisconnected, first_workers_ == 1 ? "[train] worker 0, which has the samples, is lost"
-                                                               : "[train] all workers that have samples are lost"};
+    return Error{ErrorCode::kDisconnected, first_workers_ == 1 ? "worker 0, which has the samples, is lost"
+                                                               : "all workers that have samples are lost"};
   }
 
   // Waits for lost workers if their samples or their memory are needed.
@@ -161,7 +161,7 @@ class StagedRun final : public TrainingRun {
       welcome_back();
       auto plan = plan_for(crew_.able());
       if (plan || plan.error().code == ErrorCode::kInvalidArgument || crew_.able().size() == job_.workers) return plan;
-      if (is_cancelled()) return Error{ErrorCode::kCancelled, "[train] interrupted"};
+      if (is_cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       if (!crew_.may_return() || std::chrono::steady_clock::now() >= deadline) return plan;
       (void)crew_.next(std::min(deadline, deadline_in(kLookForStage)));
     }
@@ -190,7 +190,7 @@ class StagedRun final : public TrainingRun {
       if (++in_vain < kStageAttemptsInVain) continue;
       // Whoever fails by itself again and again does so without blocks. Without samples there is nothing to go on with.
       if (last_failed_ < first_workers_)
-        return Error{ErrorCode::kDisconnected, fmt::format("[train] round {} failed {} times: {}", round_ + 1, in_vain,
+        return Error{ErrorCode::kDisconnected, fmt::format("round {} failed {} times: {}", round_ + 1, in_vain,
                                                            round_ == 0 ? with_nat_hint(last_failure_) : last_failure_)};
       crew_.quarantine(last_failed_, last_failure_);
       in_vain = 0;
@@ -362,7 +362,7 @@ class StagedRun final : public TrainingRun {
 
 Result<std::unique_ptr<TrainingRun>> make_staged_run(const Job& job, const TrainOptions& options, Crew& crew) {
   if (options.blocks.empty())
-    return Error{ErrorCode::kInvalidArgument, "[train] a run in stages needs to know the model's blocks"};
+    return Error{ErrorCode::kInvalidArgument, "a run in stages needs to know the model's blocks"};
   auto run = std::make_unique<StagedRun>(job, options, crew);
   TIDELINE_CHECK_OK(run->load());
   return std::unique_ptr<TrainingRun>(std::move(run));

@@ -49,7 +49,7 @@ class Doorway {
     std::unique_lock lock(mutex_);
     const bool has_come = wait_for(changed_, lock, deadline, [&] { return coordinator_ != nullptr || closed_; });
     if (coordinator_ == nullptr)
-      return Error{ErrorCode::kDisconnected, has_come ? "[train] interrupted" : "[train] no coordinator has connected"};
+      return Error{ErrorCode::kDisconnected, has_come ? "interrupted" : "no coordinator has connected"};
     return std::move(coordinator_);
   }
   // The coordinator is gone: it may call again, and so may that of another run.
@@ -171,7 +171,7 @@ class WorkerRun {
               break;
             }
             answered =
-                Error{ErrorCode::kCorrupt, fmt::format("[train] a worker does not accept {}", to_string(frame.header.type))};
+                Error{ErrorCode::kCorrupt, fmt::format("a worker does not accept {}", to_string(frame.header.type))};
         }
       }));
       TIDELINE_CHECK_OK(answered);
@@ -303,7 +303,7 @@ class WorkerRun {
     const std::size_t numbers = learner_->parameters().size() + learner_->buffers().size();
     if (!work.servers.empty()) {
       if (servers_ == nullptr || !model.empty())
-        return Error{ErrorCode::kInvalidArgument, "[train] the job has no servers, or the model came with their names"};
+        return Error{ErrorCode::kInvalidArgument, "the job has no servers, or the model came with their names"};
       pulled.resize(numbers);
       TIDELINE_CHECK_OK(servers_->pull(work.servers, pulled));
       model = pulled;
@@ -443,7 +443,7 @@ Status run_worker(const WorkerOptions& options) {
   Status last;
   while (true) {
     auto caller = doorway.coordinator(deadline_in(run == nullptr ? limits::kTrainOrphanPatience : options.return_patience));
-    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[train] interrupted"};
+    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     if (!caller) return run == nullptr ? Status(caller.error()) : last;
     channel = std::move(*caller);
     if (run == nullptr || run->session() != doorway.session()) {
@@ -452,7 +452,7 @@ Status run_worker(const WorkerOptions& options) {
     }
     const auto watch = options.cancel.watch([&] { channel->shutdown(); });
     last = run->serve(*channel);
-    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[train] interrupted"};
+    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     if (last) return last;
     channel->shutdown();
     if (last.error().code != ErrorCode::kDisconnected) return last;

@@ -22,7 +22,7 @@ Job with_all_rounds(Job job, std::uint64_t rounds) {
 }
 
 Error no_range(std::uint32_t range) {
-  return {ErrorCode::kNotFound, fmt::format("[train] this server does not hold range {}", range)};
+  return {ErrorCode::kNotFound, fmt::format("this server does not hold range {}", range)};
 }
 
 }  // namespace
@@ -41,7 +41,7 @@ std::vector<std::byte> write_size(const ModelSize& size) {
 
 Result<ModelSize> read_size(std::span<const std::byte> bytes) {
   constexpr std::uint64_t kNumbersMax = limits::kTrainModelBytesMax / sizeof(float);
-  const Error refused{ErrorCode::kCorrupt, "[train] a model's size is invalid"};
+  const Error refused{ErrorCode::kCorrupt, "a model's size is invalid"};
   StateReader from(bytes);
   ModelSize size;
   TIDELINE_TRY(size.parameters, from.number());
@@ -69,7 +69,7 @@ Result<std::unique_ptr<RangeServer>> RangeServer::make(Transport& transport, wir
   const std::string_view text(reinterpret_cast<const char*>(serve.job.data()), serve.job.size());
   TIDELINE_TRY(Job job, parse_job(text, "job"));
   if (job.workers != serve.workers || job.exchange != Exchange::kParameterServer)
-    return Error{ErrorCode::kInvalidArgument, "[train] the job does not belong to this server"};
+    return Error{ErrorCode::kInvalidArgument, "the job does not belong to this server"};
   TIDELINE_TRY(const ModelSize size, read_size(payload));
   return std::unique_ptr<RangeServer>(new RangeServer(transport, session, serve, std::move(job), size));
 }
@@ -123,7 +123,7 @@ std::unique_lock<std::mutex> RangeServer::follow_shared(Shard& shard) {
 
 Result<Shard::Step> RangeServer::take_step(Shard& shard, const TrainApply& apply) {
   if (apply.shares.back().worker >= workers_)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] the job has no worker {}", apply.shares.back().worker)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the job has no worker {}", apply.shares.back().worker)};
   const auto turn = follow_shared(shard);
   auto step = shard.apply(apply.round, apply.shares);
   if (step && shared_ != nullptr) {
@@ -177,7 +177,7 @@ Status RangeServer::answer_as(Channel& channel, const Frame& frame, std::uint32_
   } else {
     const ModelSize& size = ranges_[message->range].size;
     if (bytes > limits::kTrainRangeBytesPerNumber * size.all() + limits::kTrainHeadBytesMax)
-      done = Error{ErrorCode::kCorrupt, fmt::format("[train] {} bytes are more than such a range may take", bytes)};
+      done = Error{ErrorCode::kCorrupt, fmt::format("{} bytes are more than such a range may take", bytes)};
   }
   if (!done) {
     TIDELINE_CHECK_OK(channel.skip_payload(frame, kNoDeadline));
@@ -207,7 +207,7 @@ Status RangeServer::answer(Channel& channel, const Frame& frame, std::uint32_t m
       break;
     default: break;
   }
-  return Error{ErrorCode::kCorrupt, fmt::format("[train] a server does not take {} from there", to_string(frame.header.type))};
+  return Error{ErrorCode::kCorrupt, fmt::format("a server does not take {} from there", to_string(frame.header.type))};
 }
 
 Status RangeServer::say_served(Channel& channel, std::uint64_t id, TrainServed served) {
@@ -237,7 +237,7 @@ Status RangeServer::handle(Channel& channel, std::uint64_t id, const TrainPull& 
   TrainRange range{.range = pull.range};
   SharedBytes bytes;
   const bool is_state = pull.what == TrainFetch::What::kState;
-  if (is_state && member != kCoordinator) return Error{ErrorCode::kInvalidArgument, "[train] only the coordinator takes states"};
+  if (is_state && member != kCoordinator) return Error{ErrorCode::kInvalidArgument, "only the coordinator takes states"};
   {
     const std::lock_guard lock(place.mutex);
     if (place.shard == nullptr) return no_range(pull.range);
@@ -289,7 +289,7 @@ Status RangeServer::handle(Channel& channel, std::uint64_t id, const TrainApply&
       }
     } else if (version != apply.version + 1) {
       return Error{ErrorCode::kCorrupt,
-                   fmt::format("[train] range {} is at version {}, not at {}", apply.range, version, apply.version)};
+                   fmt::format("range {} is at version {}, not at {}", apply.range, version, apply.version)};
     }
   }
   if (!apply.shares.empty()) {
@@ -310,14 +310,14 @@ Status RangeServer::handle(Channel& channel, std::uint64_t id, const TrainCopy& 
     if (!copy.is_step) {
       // Of a server that stood still while others went on without it.
       if (place.shard != nullptr && copy.version < place.shard->version())
-        return Error{ErrorCode::kInvalidArgument, "[train] this server has a newer state of that range"};
+        return Error{ErrorCode::kInvalidArgument, "this server has a newer state of that range"};
       const ModelSize& size = ranges_[copy.range].size;
       auto shard = std::make_unique<Shard>(job_, size, std::vector<float>(size.all()));
       StateReader from(bytes);
       TIDELINE_CHECK_OK(shard->load(from));
       TIDELINE_CHECK_OK(from.finish());
       if (shard->version() != copy.version)
-        return Error{ErrorCode::kCorrupt, "[train] a state has a different version than announced"};
+        return Error{ErrorCode::kCorrupt, "a state has a different version than announced"};
       place.shard = std::move(shard);
       const auto turn = follow_shared(*place.shard);
       served.age = shared_steps();

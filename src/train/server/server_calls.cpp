@@ -35,12 +35,12 @@ template <class Ask, class Take>
 Status ServerCalls::ask_all(const std::vector<TrainWork::Member>& servers, const Ask& ask, const Take& take) {
   if (servers.size() != ranges_.size())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] {} servers for {} ranges of the model", servers.size(), ranges_.size())};
+                 fmt::format("{} servers for {} ranges of the model", servers.size(), ranges_.size())};
   const SteadyTime deadline = deadline_in(patience_);
   // Where one fails, the answers of others are still under way: their connections cannot go on either.
   const auto failed = [&](std::size_t k, const Error& error) {
     for (const TrainWork::Member& server : servers) hang_up(server.worker);
-    return Error{ErrorCode::kDisconnected, fmt::format("[train] server {} is unreachable: {}", servers[k].worker, error.message)};
+    return Error{ErrorCode::kDisconnected, fmt::format("server {} is unreachable: {}", servers[k].worker, error.message)};
   };
   for (std::size_t k = 0; k < servers.size(); ++k) {
     const auto channel = channel_to(servers[k], deadline);
@@ -70,7 +70,7 @@ Status ServerCalls::pull(const std::vector<TrainWork::Member>& servers, std::spa
         TIDELINE_TRY(const TrainRange range, decode_train<TrainRange>(frame));
         const std::span<float> numbers = model.subspan(ranges_[k].first, ranges_[k].last - ranges_[k].first);
         if (range.range != k || frame.header.payload_bytes != numbers.size_bytes())
-          return Error{ErrorCode::kCorrupt, fmt::format("[train] server {} sent the wrong range", servers[k].worker)};
+          return Error{ErrorCode::kCorrupt, fmt::format("server {} sent the wrong range", servers[k].worker)};
         const std::span<std::byte> piece = std::as_writable_bytes(numbers);
         return channel.receive_payload(frame, {&piece, 1}, deadline);
       });

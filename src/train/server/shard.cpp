@@ -48,14 +48,14 @@ std::vector<TrainServed::Held> Shard::held() const {
 
 Result<Shard::Step> Shard::apply(std::uint64_t round, std::span<const TrainApply::Share> shares) {
   if (async_rule_ != nullptr && shares.size() != 1)
-    return Error{ErrorCode::kInvalidArgument, "[train] an asynchronous strategy uses one update at a time"};
+    return Error{ErrorCode::kInvalidArgument, "an asynchronous strategy uses one update at a time"};
   Step step{.round = round, .count = shares.size(), .update = {}, .seen = nullptr};
   for (const TrainApply::Share& share : shares) {
     const auto found = updates_.find(share.worker);
     if (share.part == 0) {
       updates_[share.worker] = {share.round, 0, std::vector<float>(model_.size())};
     } else if (found == updates_.end() || found->second.round != share.round || found->second.numbers.size() != model_.size()) {
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[train] no update of worker {} waits here", share.worker)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("no update of worker {} waits here", share.worker)};
     }
     // Who was given the model by a holder that is gone: as if by this one now.
     if (!seen_.contains(share.worker)) hand_out(share.worker);
@@ -95,7 +95,7 @@ Status Shard::repeat(const Step& step) {
   const bool needs_seen = async_rule_ != nullptr && async_rule_->needs_seen();
   if (step.update.size() != model_.size() || (step.seen != nullptr) != needs_seen ||
       (needs_seen && step.seen->size() != model_.size() * sizeof(float)))
-    return Error{ErrorCode::kCorrupt, "[train] a step does not belong to this range"};
+    return Error{ErrorCode::kCorrupt, "a step does not belong to this range"};
   move(step);
   return {};
 }

@@ -206,7 +206,7 @@ Status check_column_memory(const Job& job, NetModel& model, std::span<const Byte
   for (std::size_t worker = 0; worker < memory.size(); ++worker) {
     const Bytes needed = further + StageMemory(job, forms).of({0, static_cast<std::uint32_t>(forms.size())}, 1, 1);
     if (needed > memory[worker])
-      return Error{ErrorCode::kInfeasible, fmt::format("[train] column-parallel needs about {} of memory on worker {}, which has "
+      return Error{ErrorCode::kInfeasible, fmt::format("column-parallel needs about {} of memory on worker {}, which has "
                                                        "{}: lower `batch`, or use a smaller model",
                                                        format_bytes(needed), worker, format_bytes(memory[worker]))};
     for (BlockForm& form : std::span(forms).subspan(least_first_blocks(forms))) form.held_bytes = 0;

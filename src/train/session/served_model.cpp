@@ -61,7 +61,7 @@ Result<std::string> served_model(std::string_view onnx, const Target& target, st
                         [&](const onnx::TensorProto& weight) { return weight.name() == each.name(); });
   });
   if (!is_parsed || graph.output_size() == 0 || input == graph.input().end())
-    return Error{ErrorCode::kInternal, "[train] the trained model does not parse"};
+    return Error{ErrorCode::kInternal, "the trained model does not parse"};
   const auto count = static_cast<std::int64_t>(width);
   const bool scores = target.kind == TargetKind::kInput;
   GraphTail tail(graph);

@@ -64,7 +64,7 @@ class AllReduceWorker final : public WorkerRule {
     // Within a sum nobody could tell any more whose it was.
     for (const float number : mine_)
       if (!std::isfinite(number))
-        return Error{ErrorCode::kInvalidArgument, "[train] its gradient has a number that is not finite (a lower rate may help)"};
+        return Error{ErrorCode::kInvalidArgument, "its gradient has a number that is not finite (a lower rate may help)"};
     const auto buffers = learner.buffers();
     for (std::size_t i = 0; i < buffers.size(); ++i) {
       mine_.push_back(buffers[i] - before[i]);

@@ -50,7 +50,7 @@ class CodistillingWorker final : public WorkerRule {
     TIDELINE_CHECK_OK(from.floats(model));
     put_model(model, learner);
     TIDELINE_TRY(const std::uint64_t count, from.number());
-    if (count >= job_.workers) return Error{ErrorCode::kCorrupt, "[train] a state has more models than there are other workers"};
+    if (count >= job_.workers) return Error{ErrorCode::kCorrupt, "a state has more models than there are other workers"};
     others_.assign(static_cast<std::size_t>(count), std::vector<float>(model.size()));
     for (std::vector<float>& other : others_) TIDELINE_CHECK_OK(from.floats(other));
     return optimiser_.load(from);

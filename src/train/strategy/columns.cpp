@@ -16,7 +16,7 @@
 namespace tideline::train {
 namespace {
 
-Error column_error(const std::string& what) { return {ErrorCode::kInvalidArgument, "[train] " + what}; }
+Error column_error(const std::string& what) { return {ErrorCode::kInvalidArgument, what}; }
 
 class ColumnRound {
  public:

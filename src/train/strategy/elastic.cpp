@@ -42,7 +42,7 @@ class ElasticWorker : public WorkerRule {
   Status load(Learner& learner, StateReader& from) override {
     TIDELINE_TRY(mine_, from.floats());
     if (!mine_.empty() && mine_.size() != take_model(learner).size())
-      return Error{ErrorCode::kCorrupt, "[train] a state has a different model than the job"};
+      return Error{ErrorCode::kCorrupt, "a state has a different model than the job"};
     return optimiser_.load(from);
   }
 

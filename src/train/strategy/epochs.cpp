@@ -26,7 +26,7 @@ Result<Job> with_rounds(const Job& job, std::span<const std::uint64_t> samples) 
   // The quotient of whole numbers may come out a hair above the whole number that it is.
   const double rounds = std::ceil(static_cast<double>(job.epochs) * steps / of_round * (1 - 1e-12));
   if (rounds > static_cast<double>(limits::kTrainRoundsMax))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] {} epochs of {} samples are {:.0f} rounds; at most {} are run",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} epochs of {} samples are {:.0f} rounds; at most {} are run",
                                                           job.epochs, most, rounds, limits::kTrainRoundsMax)};
   Job whole = job;
   whole.rounds = std::max<std::size_t>(1, static_cast<std::size_t>(rounds));

@@ -38,19 +38,19 @@ class Learner {
   // What another model (parameters, then buffers) answers to the samples, as logits: a row for each. Changes nothing of this one.
   virtual Result<std::vector<float>> answers([[maybe_unused]] std::span<const float> model,
                                              [[maybe_unused]] std::span<const std::uint32_t> rows) {
-    return Error{ErrorCode::kUnsupported, "[train] this learner does not answer with classes"};
+    return Error{ErrorCode::kUnsupported, "this learner does not answer with classes"};
   }
   // As above, of the loss with a lesson of as many rows.
   virtual Result<Batch> gradient([[maybe_unused]] std::span<const std::uint32_t> rows, [[maybe_unused]] std::uint64_t seed,
                                  [[maybe_unused]] const Lesson& lesson) {
-    return Error{ErrorCode::kUnsupported, "[train] this learner does not answer with classes"};
+    return Error{ErrorCode::kUnsupported, "this learner does not answer with classes"};
   }
 
   // How that model (parameters, then buffers) does on samples of this learner. Changes nothing. Empty unless it classifies.
   virtual Result<Summary> summary([[maybe_unused]] std::span<const float> model) { return Summary(); }
 
   // For those that compute a part of the model: as long as the learner. kUnsupported where it has no parts.
-  virtual Result<Blocks*> blocks() { return Error{ErrorCode::kUnsupported, "[train] this learner has no blocks"}; }
+  virtual Result<Blocks*> blocks() { return Error{ErrorCode::kUnsupported, "this learner has no blocks"}; }
 };
 
 }  // namespace tideline::train

@@ -233,7 +233,7 @@ class StageRound {
     for (const float number : labels.numbers) {
       if (!(number >= 0 && number < static_cast<float>(classes())))
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[train] a label is {}, and the model has {} classes", number, classes())};
+                     fmt::format("a label is {}, and the model has {} classes", number, classes())};
       known.push_back(static_cast<std::int32_t>(number));
     }
     return cross_entropy({&spec, std::as_bytes(answers)}, known);
@@ -308,7 +308,7 @@ class StageRound {
   static Status check(std::span<const float> numbers) {
     if (std::all_of(numbers.begin(), numbers.end(), [](float number) { return std::isfinite(number); })) return {};
     return Error{ErrorCode::kInvalidArgument,
-                 "[train] training has diverged to values that are not finite: a lower rate or a more precise codec may help"};
+                 "training has diverged to values that are not finite: a lower rate or a more precise codec may help"};
   }
 
   const Job& job_;
@@ -340,7 +340,7 @@ std::unique_ptr<WorkerRule> make_stage_worker(const Job& job, std::uint32_t work
 }
 
 Result<Done> StageRule::work(Learner&, const Work&, PeerGroup*) {
-  return Error{ErrorCode::kInvalidArgument, fmt::format("[train] {} computes in stages", job_.strategy.name)};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("{} computes in stages", job_.strategy.name)};
 }
 
 std::size_t StageRule::piece_numbers(const Job& job, const Blocks& blocks) {
@@ -386,17 +386,17 @@ Result<StageDone> StageRule::compute(Learner& learner, const StageOrder& order, 
   const bool fits = replicas.size() == order.cuts.size() + 1 && order.row.members() == group.size() && replicas.front() == 1 &&
                     (!has_replicas || job_.strategy.name == "pipedream");
   if (!fits || (!order.cuts.empty() && order.cuts.back() >= forms_.size()))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] {} cuts do not make stages of {} blocks for {} workers",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} cuts do not make stages of {} blocks for {} workers",
                                                           order.cuts.size(), forms_.size(), group.size())};
   const bool has_batches = order.samples > 0 && job_.strategy.batch > 0;
   if (!has_batches || (group.rank() == 0 && order.samples != learner.samples()))
-    return Error{ErrorCode::kInvalidArgument, "[train] the samples are not those of the first stage"};
+    return Error{ErrorCode::kInvalidArgument, "the samples are not those of the first stage"};
   const BlockRange range = stage_blocks(order.cuts, order.row.stage_of(group.rank()), forms_.size());
   if (state.empty() && (!optimiser_ || range != range_))
-    return Error{ErrorCode::kInvalidArgument, "[train] this stage has no state of its blocks"};
+    return Error{ErrorCode::kInvalidArgument, "this stage has no state of its blocks"};
   if (group.rank() == 0 && group.size() > 1 && parameters_of(forms_, range).empty())
     return Error{ErrorCode::kInvalidArgument,
-                 "[train] the first stage has no weights, so it would send raw samples; take a later cut"};
+                 "the first stage has no weights, so it would send raw samples; take a later cut"};
   if (!state.empty()) {
     if (range != range_) blocks->keep_only(range);
     range_ = range;

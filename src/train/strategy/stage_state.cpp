@@ -51,7 +51,7 @@ Result<StageState> StageStates::read(BlockRange range, std::span<const std::byte
   TIDELINE_CHECK_OK(from.floats(state.buffers));
   TIDELINE_CHECK_OK(from.finish());
   for (const auto* numbers : {&state.parameters, &state.first, &state.second, &state.buffers})
-    if (!are_finite(*numbers)) return Error{ErrorCode::kCorrupt, "[train] a stage has weights that are not finite"};
+    if (!are_finite(*numbers)) return Error{ErrorCode::kCorrupt, "a stage has weights that are not finite"};
   return state;
 }
 

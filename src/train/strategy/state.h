@@ -69,11 +69,11 @@ class StateReader {
   }
   Status finish() const {
     if (left_.empty()) return {};
-    return Error{ErrorCode::kCorrupt, "[train] a state is longer than what it is the state of"};
+    return Error{ErrorCode::kCorrupt, "a state is longer than what it is the state of"};
   }
 
  private:
-  static Error short_state() { return {ErrorCode::kCorrupt, "[train] a state is not that of this model and strategy"}; }
+  static Error short_state() { return {ErrorCode::kCorrupt, "a state is not that of this model and strategy"}; }
   std::span<const std::byte> left_;
 };
 

@@ -55,7 +55,7 @@ std::vector<std::byte> write_summary(const Summary& summary) {
 }
 
 Result<Summary> read_summary(std::span<const std::byte> bytes) {
-  const Error impossible{ErrorCode::kCorrupt, "[train] a summary has impossible numbers"};
+  const Error impossible{ErrorCode::kCorrupt, "a summary has impossible numbers"};
   StateReader from(bytes);
   Summary summary;
   TIDELINE_TRY(const std::uint64_t classes, from.number());

@@ -45,7 +45,7 @@ Result<Job> federated_job(const Cluster& cluster, const Trunk& trunk, const Inpu
 // What Standardiser::of() would give for the training samples of all nodes together.
 Result<Standardiser> pooled(std::vector<Summary> summaries, std::size_t width) {
   std::erase_if(summaries, [&](const Summary& each) { return each.moments.size() != width + 1 || each.total().train == 0; });
-  if (summaries.empty()) return Error{ErrorCode::kDisconnected, "[train] all nodes were lost before the first round"};
+  if (summaries.empty()) return Error{ErrorCode::kDisconnected, "all nodes were lost before the first round"};
   double samples = 0;
   for (const Summary& each : summaries) samples += static_cast<double>(each.total().train);
   Standardiser all{.mean = std::vector<float>(width)};

@@ -98,14 +98,14 @@ Result<std::unique_ptr<Learner>> make_head_learner(const Job& job, const std::st
   const std::size_t width = job.new_head->features;
   if (!job.input || job.input->follow || !data.starts_with(kImages) ||
       job.classes.size() * width * sizeof(float) > limits::kTrainModelBytesMax)
-    return Error{ErrorCode::kInvalidArgument, "[train] a new head needs images of one size, and at most 1 GiB of weights"};
+    return Error{ErrorCode::kInvalidArgument, "a new head needs images of one size, and at most 1 GiB of weights"};
   TIDELINE_TRY(ImageFolder folder, list_images(data.substr(kImages.size()), &job.classes));
   TIDELINE_TRY(const Model model, Model::parse(trunk, "the trunk", ""));
   TIDELINE_TRY(const auto engine, make_engine({.threads = 1}));
   TIDELINE_TRY(ImageFeatures train, read_features(*engine, model, width, *job.input, folder, {.cancel = cancel}));
   if (train.files.empty())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] '{}' has no image that can be read", printable(folder.path, 400))};
+                 fmt::format("'{}' has no image that can be read", printable(folder.path, 400))};
   ImageFeatures test = job.new_head->holds_out ? hold_out(train, job.classes.size(), job.seed) : ImageFeatures();
   const auto left_out = static_cast<std::size_t>(std::ranges::count_if(folder.listed.left_out, &LeftOut::is_picture));
   return std::unique_ptr<Learner>(

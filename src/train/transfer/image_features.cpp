@@ -29,14 +29,14 @@ Result<ImageFeatures> read_features(Engine& engine, const Model& trunk, std::siz
                                     ImageFolder& folder, const Control& control) {
   const Graph& graph = trunk.graph();
   if (graph.inputs.size() != 1 || graph.outputs.size() != 1)
-    return Error{ErrorCode::kInvalidArgument, "[train] a trunk has one input and one output"};
+    return Error{ErrorCode::kInvalidArgument, "a trunk has one input and one output"};
   // A model that takes bytes normalises them itself.
   if (graph.tensor(graph.inputs.front()).spec.dtype == DType::kUint8) section.dtype = DType::kUint8;
   const std::string& output = graph.tensor(graph.outputs.front()).spec.name;
   const std::span<const ClassPicture> pictures = folder.listed.pictures;
   if (const Bytes bytes = pictures.size() * width * sizeof(float); bytes > kFeaturesBytesMax)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[train] the features of {} images take {}; at most {} are kept: use fewer images or another --cut",
+                 fmt::format("the features of {} images take {}; at most {} are kept: use fewer images or another --cut",
                              pictures.size(), format_bytes(bytes), format_bytes(kFeaturesBytesMax))};
   const Bytes of_image = Bytes{section.width} * section.height * section.channel_count() * sizeof(float);
   const std::size_t at_once = std::max<Bytes>(kPartBytes / of_image, 1);
@@ -64,7 +64,7 @@ Result<ImageFeatures> read_features(Engine& engine, const Model& trunk, std::siz
       !std::ranges::all_of(all.features.numbers, [](float number) { return std::isfinite(number); }))
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format("[train] the features are not {} finite numbers for each image: check the input section of model.yaml",
+        fmt::format("the features are not {} finite numbers for each image: check the input section of model.yaml",
                     width)};
   return all;
 }

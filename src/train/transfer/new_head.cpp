@@ -25,7 +25,7 @@ namespace {
 
 constexpr std::size_t kBatch = 64, kEpochs = 20, kStepsMin = 300;
 
-Error head_error(const std::string& message) { return Error{ErrorCode::kInvalidArgument, "[train] " + message}; }
+Error head_error(const std::string& message) { return Error{ErrorCode::kInvalidArgument, message}; }
 
 Status check_counts(const ImageFolder& folder, std::span<const std::int32_t> labels, std::size_t least) {
   std::vector<std::size_t> counts(folder.listed.names.size());

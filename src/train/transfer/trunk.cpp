@@ -37,7 +37,7 @@ Result<std::string> classifier_input(const Graph& graph) {
     if (op.parameters > 0 && input != op.inputs.end() && std::ranges::count(kLayers, op.type) > 0)
       return graph.tensor(*input).spec.name;
   }
-  return Error{ErrorCode::kUnsupported, "[train] the model has no last layer with weights to replace: name a tensor with --cut"};
+  return Error{ErrorCode::kUnsupported, "the model has no last layer with weights to replace: name a tensor with --cut"};
 }
 
 // [batch, tokens, width]
@@ -57,7 +57,7 @@ Result<std::string> source_of(const Model& model, const std::string& cut) {
   if (cut.empty()) return default_source(model.graph());
   if (const GraphTensor* tensor = tensor_named(model.graph(), cut); tensor != nullptr && !tensor->is_constant) return cut;
   TIDELINE_TRY(const Chain chain, make_chain(model.graph(), model.sha256(), {}));
-  TIDELINE_TRY(const std::size_t place, find_cut(chain, cut, "[train]", "a head"));
+  TIDELINE_TRY(const std::size_t place, find_cut(chain, cut, "a head"));
   return chain.cuts[place].tensors.front().name;
 }
 
@@ -76,7 +76,7 @@ Result<std::string> as_floats(const onnx::GraphProto& graph, NodeWriter& writer,
     if ((type.starts_with("QLinear") || type == "QGemm") && node.input_size() >= 3)
       return writer.add("DequantizeLinear", {node.input(0), node.input(1), node.input(2)});
   }
-  return Error{ErrorCode::kUnsupported, fmt::format("[train] '{}' is {} without a known scale: choose another tensor with --cut",
+  return Error{ErrorCode::kUnsupported, fmt::format("'{}' is {} without a known scale: choose another tensor with --cut",
                                                     printable(tensor.name), to_string(tensor.dtype))};
 }
 
@@ -95,7 +95,7 @@ Result<Trunk> cut_trunk(Engine& engine, Model& model, const std::string& cut, co
   const bool is_map = shape.size() == 4 && long_dims > 1 && shape[1] > 1;
   if (long_dims != 1 && !is_map && !has_tokens(source))
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[train] a head reads a row of features, tokens, or a map of channels, height and width, but "
+                 fmt::format("a head reads a row of features, tokens, or a map of channels, height and width, but "
                              "'{}' is {}: choose another tensor with --cut",
                              printable(trunk.source), describe({"", source.spec.dtype, shape}))};
   trunk.features = has_tokens(source) ? shape.back() : *std::find_if(shape.begin() + 1, shape.end(), is_long);

@@ -84,7 +84,7 @@ Status Objective::add_task(Engine& engine, const compression::FitRequest& reques
     if (teacher == taught.end())
       return Error{
           ErrorCode::kInvalidArgument,
-          fmt::format("[train] output '{}' has neither labels nor a teacher's output of its name", printable(output.name))};
+          fmt::format("output '{}' has neither labels nor a teacher's output of its name", printable(output.name))};
     if (classes > 0 && output.is_choice)
       add(Kind::kDistillation, request.task_weight, output.logits, teacher->logits);
     else if (seen[place_in(probed, output.name)].spec.dtype == DType::kFloat32)
@@ -101,9 +101,9 @@ Result<Objective> Objective::make(Engine& engine, const compression::FitRequest&
   for (const compression::MatchedTensor& matched : request.matched)
     objective.add(Kind::kMatch, matched.weight, matched.tensor, matched.tensor);
   if (request.rate) objective.add(Kind::kRate, request.rate->weight, request.rate->tensor);
-  if (objective.terms_.empty()) return Error{ErrorCode::kInvalidArgument, "[train] the loss has no term with a weight above 0"};
+  if (objective.terms_.empty()) return Error{ErrorCode::kInvalidArgument, "the loss has no term with a weight above 0"};
   if (objective.targets_.empty()) return objective;
-  if (request.teacher.empty()) return Error{ErrorCode::kInvalidArgument, "[train] matched tensors need a teacher"};
+  if (request.teacher.empty()) return Error{ErrorCode::kInvalidArgument, "matched tensors need a teacher"};
   TIDELINE_TRY(Teacher teacher, Teacher::load(engine, request.teacher, objective.targets_, request.samples,
                                               request.epochs > 1 ? kTargetBytesMax : 0));
   objective.teacher_.emplace(std::move(teacher));
@@ -117,7 +117,7 @@ Result<Loss> Objective::loss_of(const Term& term, const Tensor& value, std::span
   const std::vector<float>& target = targets[term.target];
   if (term.kind == Kind::kMatch) return relative_squared_error(view(value), target);
   if (target.empty() || target.size() * sizeof(float) != value.data.size())
-    return Error{ErrorCode::kInvalidArgument, "[train] the teacher has another number of classes than the student"};
+    return Error{ErrorCode::kInvalidArgument, "the teacher has another number of classes than the student"};
   const std::vector<float> probabilities = softmax_rows(target, target.size() / labels.size(), kTemperature);
   return distillation_loss(view(value), std::vector<std::int32_t>(labels.size(), 0),
                            {.probabilities = probabilities, .hard = 0, .soft = 1, .temperature = kTemperature});

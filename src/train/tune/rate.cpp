@@ -79,7 +79,7 @@ Loss logistic_bits(const TensorView& values, std::span<const float> model, std::
 Result<Loss> RateEstimate::bits(const Tensor& values) {
   const std::vector<std::int64_t>& shape = values.spec.shape;
   if (shape.size() < 2 || values.data.empty() || (optimiser_ && model_.size() != 2 * static_cast<std::size_t>(shape[1])))
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] a rate needs a fixed number of channels, but '{}' is {}",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("a rate needs a fixed number of channels, but '{}' is {}",
                                                           printable(values.spec.name), describe(values.spec))};
   const std::span numbers(reinterpret_cast<const float*>(values.data.data()), values.data.size() / sizeof(float));
   std::vector<float> noisy(numbers.begin(), numbers.end());

@@ -8,7 +8,7 @@ namespace tideline::train {
 
 Result<Loss> relative_squared_error(const TensorView& values, std::span<const float> target) {
   if (values.spec->dtype != DType::kFloat32 || values.bytes.size() != target.size_bytes() || target.empty())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("[train] '{}' is {}, but its target has {} numbers",
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is {}, but its target has {} numbers",
                                                           printable(values.spec->name), describe(*values.spec), target.size())};
   double squares = 0;
   for (const double number : target) squares += number * number;

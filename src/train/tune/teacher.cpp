@@ -26,7 +26,7 @@ Result<Teacher::Targets> Teacher::targets(std::span<const std::uint32_t> rows, c
     Bytes bytes = 0;
     for (std::size_t k = 0; k < tensors.size(); ++k) {
       if (tensors[k].spec.dtype != DType::kFloat32)
-        return Error{ErrorCode::kUnsupported, fmt::format("[train] the teacher's '{}' is {}; a target must be float32",
+        return Error{ErrorCode::kUnsupported, fmt::format("the teacher's '{}' is {}; a target must be float32",
                                                           printable(tensors[k].spec.name), describe(tensors[k].spec))};
       const std::span<const float> numbers = compression::floats_of(tensors[k]);
       all[k].insert(all[k].end(), numbers.begin(), numbers.end());

@@ -23,7 +23,7 @@ constexpr Bytes kActivationBytesMax = Bytes{512} << 20;
 constexpr double kEpochsMax = 1e6;
 
 Status check_request(const FitRequest& request) {
-  const auto refuse = [](std::string_view why) { return Error{ErrorCode::kInvalidArgument, fmt::format("[train] {}", why)}; };
+  const auto refuse = [](std::string_view why) { return Error{ErrorCode::kInvalidArgument, std::string(why)}; };
   const auto is_weight = [](double weight) { return std::isfinite(weight) && weight >= 0; };
   if (request.samples.empty()) return refuse("fine-tuning needs samples");
   if (!(request.epochs > 0 && request.epochs <= kEpochsMax)) return refuse("the epochs must be above 0 and at most a million");
@@ -84,7 +84,7 @@ class Student {
       const auto found = std::ranges::find_if(inputs, [&](const Tensor& input) { return input.spec.name == name; });
       if (found == inputs.end() || found->spec.shape.empty())
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[train] sample {} has no batch for the input '{}'", row, printable(name))};
+                     fmt::format("sample {} has no batch for the input '{}'", row, printable(name))};
       if (filled == 0) {
         all = {found->spec, Buffer(found->data.size() * rows.size())};
         all.spec.shape.front() *= std::ssize(rows);
@@ -111,7 +111,7 @@ Result<Batching> choose_batching(Student& student, const FitRequest& request) {
   const std::size_t step = std::min({request.batch, request.samples.size(), fitting});
   if (step == 1 || student.takes_batches(single->outputs())) return Batching{step, step};
   if (request.batch_statistics)
-    return Error{ErrorCode::kUnsupported, "[train] batch statistics need a model that takes its samples in batches"};
+    return Error{ErrorCode::kUnsupported, "batch statistics need a model that takes its samples in batches"};
   return Batching{step, 1};
 }
 
@@ -162,7 +162,7 @@ class Tuner final : public compression::Trainer {
       optimiser.step(net->parameters(), net->gradients(), rate_at(settings, step, steps));
       if (!std::isfinite(loss) || !std::ranges::all_of(net->parameters(), [](float number) { return std::isfinite(number); }))
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[train] fine-tuning diverged in step {} of {}: lower the learning rate", step + 1, steps)};
+                     fmt::format("fine-tuning diverged in step {} of {}: lower the learning rate", step + 1, steps)};
       control.report({.what = "Training", .done = step + 1, .total = steps, .note = fmt::format("loss {:.4f}", loss)});
     }
     return net->onnx_file();
@@ -174,7 +174,7 @@ class Tuner final : public compression::Trainer {
     if (outputs.size() > 1) outputs.resize(1);
     TIDELINE_TRY(const auto net, Net::load_selection(model, "model", {.outputs = outputs, .is_frozen = true}));
     if (net->inputs_of(net->whole()).size() != 1)
-      return Error{ErrorCode::kUnsupported, "[train] input gradients need an output that depends on one input"};
+      return Error{ErrorCode::kUnsupported, "input gradients need an output that depends on one input"};
     Student student(*net, samples);
     SeededDraw draw(seed_of(seed, DrawFor::kNoise, {}));
     std::vector<Tensor> gradients;

@@ -110,7 +110,7 @@ Result<std::shared_ptr<LinkMeter>> LinkMeter::start(const Cluster& cluster) {
   const Node& server = cluster.nodes[static_cast<std::size_t>(link->to)];
   if (!is_own_host(gateway.host))
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[fleet] the `monthly` budget is counted on the machine of '{}', and {} is not an address of this "
+                 fmt::format("the `monthly` budget is counted on the machine of '{}', and {} is not an address of this "
                              "one: run the fleet there, or remove the key",
                              gateway.name, gateway.host)};
   auto meter =
@@ -129,7 +129,7 @@ Result<std::shared_ptr<LinkMeter>> LinkMeter::start(const Cluster& cluster) {
     meter->tally_ = std::move(tally);
   }
   if (!meter->pool_.post([self = meter.get()] { self->run(); }))
-    return Error{ErrorCode::kOverloaded, "[fleet] cannot start a thread to count the link's bytes"};
+    return Error{ErrorCode::kOverloaded, "cannot start a thread to count the link's bytes"};
   return meter;
 }
 

@@ -24,7 +24,7 @@ constexpr std::size_t kDeploymentsAtOnce = 8;
 // Each runner that ends may wait for a node that hangs.
 constexpr std::size_t kEndingsAtOnce = 16;
 
-Error out_of_resources() { return {ErrorCode::kOverloaded, "[fleet] out of memory or threads; retrying"}; }
+Error out_of_resources() { return {ErrorCode::kOverloaded, "out of memory or threads; retrying"}; }
 
 bool has_new_orders(const ManagedTask& task) { return task.run.runner && task.io.cameras && task.io.cameras->has_new_orders(); }
 
@@ -77,7 +77,7 @@ struct DeployJob {
   }
 
   Status install() const {
-    if (attempt->cancel.cancelled()) return Error{ErrorCode::kCancelled, "[fleet] interrupted"};
+    if (attempt->cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     if (attempt->runner) return attempt->runner->change(change, attempt->cancel);
     TIDELINE_TRY(attempt->runner, TaskRunner::deploy(setup, change, attempt->cancel));
     if (drain_predecessor()) attempt->runner->skip_frame();

@@ -1,6 +1,6 @@
 // TaskDeployer, TaskUploads and TaskIo.
 #include "control/coordinator/parts_fixture.h"
-#include "core/base/error_phrases.h"
+#include "core/base/refusals.h"
 
 namespace tideline::fleet {
 namespace {
@@ -114,7 +114,7 @@ TEST_F(DeployerTest, AnEditWhoseShareIsRefusedKeepsTheWorkingRouteMeanwhile) {
   ManagedTask& door = task("door");
   door.run.predecessor = std::move(door.run.runner);
   door.run.life = {};
-  host("door")->server_refusal = received_error(ErrorCode::kOverloaded, "node cloud: [node] cannot reserve 88 % of the engine");
+  host("door")->server_refusal = received_error(ErrorCode::kOverloaded, "node cloud: cannot reserve 88 % of the engine");
   parts_->deployer.assign(door, false);
   run(lifecycle::kRetryTime - 1s);
   EXPECT_TRUE(door.run.predecessor);

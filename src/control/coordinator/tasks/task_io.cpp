@@ -160,7 +160,7 @@ Result<std::shared_ptr<TaskCameras>> TaskIo::open_cameras(const ManagedTask& man
   std::shared_ptr<TaskCameras> cameras;
   if (!task.devices.empty()) {
     if (model.group == nullptr || model.group->model->devices.size() != task.devices.size())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] no task in the fleet file uses model '{}' with {} devices",
+      return Error{ErrorCode::kInvalidArgument, fmt::format("no task in the fleet file uses model '{}' with {} devices",
                                                             wanted_.fleet().models[task.model].name, task.devices.size())};
     TIDELINE_TRY(cameras, GroupCameras::make({.task = task,
                                               .is_model_unchanged = is_model_unchanged_[task.model],

@@ -36,7 +36,7 @@ Status share_models(const FleetParts& parts, FleetEdit& edit) {
     if (const std::size_t present = equal_model(running, *model); present < running.size()) model = running[present];
     if (listed[i].is_live && !model->inputs.frames)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[fleet] standard input is already open, and cannot be handed to a new or changed model '{}': "
+                   fmt::format("standard input is already open, and cannot be handed to a new or changed model '{}': "
                                "restart `fleet up` to apply this edit",
                                model->name)};
   }

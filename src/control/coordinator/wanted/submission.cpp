@@ -94,7 +94,7 @@ Status Submission::parse(FleetParts& parts) {
   TIDELINE_TRY(std::vector<FleetTask> tasks, parse_tasks(request_.task, "the task", all));
   if (tasks.size() > limits::kControlTasksMax || wanted.tasks().size() + tasks.size() > limits::kCoordinatedTasksMax)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("[fleet] at most {} tasks per request and {} in total: split the site between several coordinators",
+                 fmt::format("at most {} tasks per request and {} in total: split the site between several coordinators",
                              limits::kControlTasksMax, limits::kCoordinatedTasksMax)};
   TIDELINE_CHECK_OK(check_online_policy(wanted.setup().plan.policy, all.cluster, tasks));
   for (const FleetTask& task : tasks) TIDELINE_CHECK_OK(check_leakage_file(all, task, *wanted.model_of(task)->inputs.loaded));
@@ -137,7 +137,7 @@ Result<bool> Submission::prepare(FleetParts& parts) {
   if (may_wait) return false;
   if (can_run_without_profiles(parts)) return true;
   return Error{ErrorCode::kDeadlineExceeded,
-               "[fleet] the nodes have not yet profiled the task's model: see the coordinator's log, and submit it again"};
+               "the nodes have not yet profiled the task's model: see the coordinator's log, and submit it again"};
 }
 
 std::string Submission::spec_of(const FleetTask& task) const {
@@ -244,7 +244,7 @@ Result<nlohmann::json> Submission::admit_all(FleetParts& parts) const {
   // Another request may have taken a name while this one waited.
   for (const FleetTask& task : tasks_)
     if (parts.wanted.find(task.name) != nullptr)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("[fleet] task '{}' already exists", task.name)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}' already exists", task.name)};
   if (std::optional<PolicyDecision> decision = ask_policy(parts)) return follow_policy(parts, std::move(*decision));
   GrowingPlan growing{.input = parts.planner.make_input(), .placement = {}};
   growing.placement = current_placement(growing.input.fleet, parts.costs.profiles(), growing.input.history);

@@ -28,13 +28,13 @@ Matrix to_floats(const Eigen::MatrixXd& a) {
   return result;
 }
 
-Error not_finite() { return {ErrorCode::kInvalidArgument, "[compress] weights or activations are not finite"}; }
+Error not_finite() { return {ErrorCode::kInvalidArgument, "weights or activations are not finite"}; }
 
 // Reads the lower triangle.
 Result<EigenPairs> decompose(const Eigen::MatrixXd& symmetric) {
   if (symmetric.size() == 0) return EigenPairs{};
   const Eigen::SelfAdjointEigenSolver<Eigen::MatrixXd> solver(symmetric);
-  if (solver.info() != Eigen::Success) return Error{ErrorCode::kInternal, "[compress] the eigenvalues did not converge"};
+  if (solver.info() != Eigen::Success) return Error{ErrorCode::kInternal, "the eigenvalues did not converge"};
   const Eigen::Index n = symmetric.rows();
   EigenPairs pairs{.values = std::vector<double>(n), .vectors = Matrix::zeros(n, n)};
   for (Eigen::Index i = 0; i < n; ++i) {
@@ -83,7 +83,7 @@ Result<Matrix> solve_shifted(const Matrix& gram, const Matrix& right, double shi
     factors.solveInPlace(solution);
     return to_floats(solution);
   }
-  return Error{ErrorCode::kInternal, "[compress] a Gram matrix is not positive semi-definite"};
+  return Error{ErrorCode::kInternal, "a Gram matrix is not positive semi-definite"};
 }
 
 }  // namespace

@@ -132,7 +132,7 @@ Result<std::vector<Moments>> collect_moments(const Task& task, std::span<const C
     all.push_back(sums[i].finish());
     if (!std::isfinite(std::reduce(all.back().variance.begin(), all.back().variance.end())))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[compress] '{}' is not finite on the samples", printable(tensors[i]))};
+                   fmt::format("'{}' is not finite on the samples", printable(tensors[i]))};
   }
   return all;
 }

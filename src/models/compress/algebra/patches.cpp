@@ -68,7 +68,7 @@ std::vector<std::int64_t> draw_positions(std::int64_t total, std::size_t count, 
 
 Status observe_each(Engine& engine, const onnx::ModelProto& model, const std::vector<std::string>& tensors,
                     std::span<const Sample* const> samples, const Control& control, const TensorVisitor& visit) {
-  if (samples.empty()) return Error{ErrorCode::kInvalidArgument, "[compress] this method needs samples: give --input or --data"};
+  if (samples.empty()) return Error{ErrorCode::kInvalidArgument, "this method needs samples: give --input or --data"};
   std::vector<std::string> distinct;
   std::vector<std::size_t> places;
   for (const std::string& name : tensors) {

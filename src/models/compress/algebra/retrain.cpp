@@ -38,7 +38,7 @@ Status retrain(const Task& task, onnx::ModelProto student, const Retraining& ret
     const std::vector<float> values = floats_of(*tensor);
     if (!all_finite(values))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[compress] training made '{}' not finite; lower the method's learning-rate", printable(name))};
+                   fmt::format("training made '{}' not finite; lower the method's learning-rate", printable(name))};
     set_floats(trained, name, dims_of(*tensor), values);
   }
   return {};
@@ -47,7 +47,7 @@ Status retrain(const Task& task, onnx::ModelProto student, const Retraining& ret
 Result<Retraining> optional_retraining(const Settings& settings) {
   const double epochs = settings.number(kEpochsOption.name).value_or(0);
   const std::optional<double> rate = settings.number(kLearningRateOption.name);
-  if (rate && epochs == 0) return Error{ErrorCode::kInvalidArgument, "[compress] learning-rate needs retraining: set epochs too"};
+  if (rate && epochs == 0) return Error{ErrorCode::kInvalidArgument, "learning-rate needs retraining: set epochs too"};
   return Retraining{.epochs = epochs, .learning_rate = rate.value_or(1e-3)};
 }
 

@@ -79,7 +79,7 @@ Result<std::vector<std::size_t>> patch_sides(const FittedCut& cut, const Setting
   if (const std::size_t values = cut.grid(sides.front()).patch_values(); values > kChosenPatchValuesMax)
     return Error{
         ErrorCode::kUnsupported,
-        fmt::format("[bottleneck] a patch of side {} at '{}' has {} values, more than {}: choose a smaller patch or another cut",
+        fmt::format("a patch of side {} at '{}' has {} values, more than {}: choose a smaller patch or another cut",
                     sides.front(), printable(cut.site().tensor), values, kChosenPatchValuesMax)};
   for (std::size_t side = 2; !wanted; side *= 2) {
     const PatchGrid grid = cut.grid(side);
@@ -97,7 +97,7 @@ Result<Design> design_with(FittedCut& cut, std::size_t side, bool is_chosen_cut)
   const auto channels = static_cast<std::size_t>(room / flops_per_channel(cut.grid(side)));
   if (channels == 0)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[bottleneck] an encoder at '{}' would take too much of the model's work", printable(site.tensor))};
+                 fmt::format("an encoder at '{}' would take too much of the model's work", printable(site.tensor))};
   TIDELINE_TRY(Transform transform, cut.fit(side, channels));
   const double wanted = error_of_level(kDefaultRateLevel);
   const double first_step = transform.step_for(wanted);
@@ -123,7 +123,7 @@ Result<Design> best_design(FittedCut& cut, const Settings& settings) {
 // The mean scene and the padding of the patches fit one size. Returns a note for each input that was open beyond its batch.
 Result<std::vector<std::string>> fix_input_sizes(onnx::GraphProto& graph, const LoadedModel& loaded) {
   if (loaded.chain.input && loaded.chain.input->follow)
-    return Error{ErrorCode::kUnsupported, "[bottleneck] a code fits one input size: set `size: [WIDTH, HEIGHT]` in model.yaml"};
+    return Error{ErrorCode::kUnsupported, "a code fits one input size: set `size: [WIDTH, HEIGHT]` in model.yaml"};
   std::vector<std::string> notes;
   for (onnx::ValueInfoProto& input : *graph.mutable_input()) {
     const Dims measured = measured_shape(loaded, input.name());
@@ -236,7 +236,7 @@ class Bottleneck final : public Compressor {
 Result<std::unique_ptr<Compressor>> prepare_bottleneck(const Task& task) {
   const Settings& settings = task.settings;
   if (settings.number("epochs") == 0.0 && settings.number("learning-rate"))
-    return Error{ErrorCode::kInvalidArgument, "[bottleneck] learning-rate has no effect with epochs=0"};
+    return Error{ErrorCode::kInvalidArgument, "learning-rate has no effect with epochs=0"};
   const bool must_train = settings.number("epochs").value_or(0) > 0 || settings.number("learning-rate");
   onnx::ModelProto model = task.model;
   if (opset_of(model) < kQuantizeOpset) TIDELINE_CHECK_OK(raise_opset(model, task.loaded.model.graph()));

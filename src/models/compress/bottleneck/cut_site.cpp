@@ -81,12 +81,12 @@ Result<std::vector<CutSite>> named_site(const onnx::GraphProto& graph, const Cha
     if ((cut > 0 && chain.blocks[cut - 1].name == wanted) ||
         (!tensors.empty() && largest_tensor(chain.cuts[cut]).name == wanted)) {
       if (obstacle.empty()) return std::vector{site_at(chain, cut)};
-      return Error{ErrorCode::kUnsupported, fmt::format("[bottleneck] cut '{}' cannot be used: {}", printable(wanted), obstacle)};
+      return Error{ErrorCode::kUnsupported, fmt::format("cut '{}' cannot be used: {}", printable(wanted), obstacle)};
     }
     if (obstacle.empty() && possible.size() < kSitesListed) possible.push_back(printable(largest_tensor(chain.cuts[cut]).name));
   }
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[bottleneck] the model has no cut '{}': expected a cut's tensor or the block before it, as "
+               fmt::format("the model has no cut '{}': expected a cut's tensor or the block before it, as "
                            "`tideline inspect` lists them{}{}",
                            printable(wanted), possible.empty() ? "" : "; for example ", fmt::join(possible, ", "))};
 }
@@ -114,7 +114,7 @@ Result<std::vector<CutSite>> promising_sites(const onnx::GraphProto& graph, cons
     }
     if (early.empty() || early.back().tensor != site.tensor) early.push_back(std::move(site));
   }
-  if (early.empty()) return Error{ErrorCode::kUnsupported, "[bottleneck] " + hint};
+  if (early.empty()) return Error{ErrorCode::kUnsupported, hint};
 
   std::vector<CutSite> sites;
   std::copy_if(early.rbegin(), early.rend(), std::back_inserter(sites),

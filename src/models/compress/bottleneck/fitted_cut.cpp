@@ -82,7 +82,7 @@ Result<FittedCut> FittedCut::load(const Task& task, const onnx::ModelProto& mode
   if (task.samples.size() < kSamplesMin)
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format("[bottleneck] expected at least {} samples besides the held-out ones, found {}: give more frames with "
+        fmt::format("expected at least {} samples besides the held-out ones, found {}: give more frames with "
                     "--input",
                     kSamplesMin, task.samples.size())};
   FittedCut cut(task, site);
@@ -106,10 +106,10 @@ Status FittedCut::collect_features(const onnx::ModelProto& model) {
     if (seen.front().spec.shape != site_.shape)
       return Error{
           ErrorCode::kUnsupported,
-          fmt::format("[bottleneck] the size of '{}' differs between samples: give the model one input size in model.yaml",
+          fmt::format("the size of '{}' differs between samples: give the model one input size in model.yaml",
                       printable(site_.tensor))};
     if (!all_finite(floats_of(seen.front())))
-      return Error{ErrorCode::kUnsupported, fmt::format("[bottleneck] '{}' is not finite for a sample", printable(site_.tensor))};
+      return Error{ErrorCode::kUnsupported, fmt::format("'{}' is not finite for a sample", printable(site_.tensor))};
     features_.push_back(sample_of(std::move(seen.front()), site_.tensor));
     task_->control.report({.what = "Computing features", .done = features_.size(), .total = chosen.size(), .note = site_.tensor});
   }
@@ -118,7 +118,7 @@ Status FittedCut::collect_features(const onnx::ModelProto& model) {
 
 Status FittedCut::build_tail(const onnx::ModelProto& model) {
   const auto unusable = [&](std::string_view why) {
-    return Error{ErrorCode::kUnsupported, fmt::format("[bottleneck] the layers behind '{}' {}", printable(site_.tensor), why)};
+    return Error{ErrorCode::kUnsupported, fmt::format("the layers behind '{}' {}", printable(site_.tensor), why)};
   };
   const std::vector<std::string> finals = final_layer_outputs(model.graph(), site_.tensor);
   tail_ = model_behind(model, site_);
@@ -236,7 +236,7 @@ Result<RatePoint> FittedCut::measure(const Coder& coder) {
     const std::span<const float> found = floats_of(seen.front()), wanted = floats_of(references_[i]);
     if (found.size() != wanted.size())
       return Error{ErrorCode::kUnsupported,
-                   "[bottleneck] the size of the final layers' outputs depends on the values at the cut"};
+                   "the size of the final layers' outputs depends on the values at the cut"};
     std::vector<float> difference(found.size());
     std::ranges::transform(found, wanted, difference.begin(), std::minus{});
     errors.add(difference);

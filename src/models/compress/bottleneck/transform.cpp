@@ -129,7 +129,7 @@ Result<Transform> Transform::fit(const TransformData& data, const Control& contr
   const double variance = trace_of(covariance);
   const double level = std::inner_product(data.mean.begin(), data.mean.end(), data.mean.begin(), 0.0);
   if (variance * static_cast<double>(data.grid.patches()) <= 1e-10 * level)
-    return Error{ErrorCode::kUnsupported, "[bottleneck] all samples are the same at the cut: give frames that differ"};
+    return Error{ErrorCode::kUnsupported, "all samples are the same at the cut: give frames that differ"};
   TIDELINE_TRY(const Whitening whitening, whitening_of(data, variance, control));
   TIDELINE_CHECK_OK(control.check());
   TIDELINE_TRY(const EigenPairs components,

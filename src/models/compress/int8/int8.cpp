@@ -53,7 +53,7 @@ class Int8Compressor final : public Compressor {
 
   Status prepare() {
     if (task_.samples.empty())
-      return Error{ErrorCode::kInvalidArgument, "[compress] int8 needs samples for calibration: give --input or --data"};
+      return Error{ErrorCode::kInvalidArgument, "int8 needs samples for calibration: give --input or --data"};
     TIDELINE_CHECK_OK(raise_opset(model_, task_.loaded.model.graph()));
     TIDELINE_TRY(const std::size_t computed, store_computed_weights(task_, model_));
     if (computed > 0)
@@ -115,7 +115,7 @@ class Int8Compressor final : public Compressor {
       by_reason.emplace(layer.reason, fmt::format("'{}' is kept because {}", printable(layer.name), layer.reason));
     std::string why;
     for (const auto& [reason, example] : by_reason) why += (why.empty() ? "" : "; ") + example;
-    return Error{ErrorCode::kUnsupported, "[compress] int8 applies to no layer: " +
+    return Error{ErrorCode::kUnsupported, "int8 applies to no layer: " +
                                               (why.empty() ? "the model has no Conv, Gemm or MatMul with weights" : why)};
   }
 
@@ -135,7 +135,7 @@ class Int8Compressor final : public Compressor {
     if (std::ranges::find(coverage_.kept, name, &KeptLayer::name) != coverage_.kept.end()) return {};
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format("[compress] int8.keep names '{}', but no Conv, Gemm, MatMul or Gather node has that name", printable(name))};
+        fmt::format("int8.keep names '{}', but no Conv, Gemm, MatMul or Gather node has that name", printable(name))};
   }
 
   // 0, 1, 2, 3, 4, 6, 9, 13, ... layers in float, up to all but one, or all where there are tables.
@@ -147,7 +147,7 @@ class Int8Compressor final : public Compressor {
       if (float_counts_[0] <= most) return {};
       return Error{
           ErrorCode::kInvalidArgument,
-          fmt::format("[compress] int8.float-layers is {}; it must be below {}, the number of layers that int8 can change",
+          fmt::format("int8.float-layers is {}; it must be below {}, the number of layers that int8 can change",
                       float_counts_[0], most + 1)};
     }
     for (std::size_t count = 0; count < most; count += std::max<std::size_t>(1, count / 2)) float_counts_.push_back(count);

@@ -98,7 +98,7 @@ Result<std::unique_ptr<BinaryOperator>> BinaryOperator::select() {
     names += fmt::format("{}, ", kernel.name);
   }
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("[engine] TIDELINE_POPCOUNT is '{}'; on this processor it can be {}or off", printable(wanted), names)};
+               fmt::format("TIDELINE_POPCOUNT is '{}'; on this processor it can be {}or off", printable(wanted), names)};
 }
 
 }  // namespace tideline::ort

@@ -38,7 +38,7 @@ Result<std::shared_ptr<ProcessEnvironment>> ProcessEnvironment::get(const Engine
   const std::shared_ptr<MemoryBudget>& budget = shared->arena_.budget();
   if (options.memory ? budget == options.memory : budget->limit() == wanted) return shared;
   return Error{ErrorCode::kInvalidArgument,
-               "[engine] this process has an engine with a memory limit of " + format_bytes(budget->limit()) +
+               "this process has an engine with a memory limit of " + format_bytes(budget->limit()) +
                    ", and all engines of a process share one arena: give the new one the same limit instead of " +
                    format_bytes(wanted) + ", or end the other first"};
 }

@@ -64,15 +64,15 @@ Error error_of(OrtErrorCode ort_code, std::string_view message, std::string_view
   // Only kernel profiles write files.
   if (contains_any(message, {"Failed to write external initializers", "Protobuf serialization failed"}))
     return Error{ErrorCode::kOverloaded,
-                 "[engine] cannot write the profile's temporary files: set TMPDIR to a folder with free space"};
+                 "cannot write the profile's temporary files: set TMPDIR to a folder with free space"};
   if (const auto explained = explain_newer_model(message))
-    return Error{ErrorCode::kUnsupported, "[engine] " + std::string(doing) + " the model: " + trimmed(*explained),
+    return Error{ErrorCode::kUnsupported, std::string(doing) + " the model: " + trimmed(*explained),
                  ErrorReason::kNodeTooOld};
   const ErrorCode code = code_of(ort_code, message);
   // What the arena throws (arena.h) says nothing to a user.
   const bool is_ours = message.find("bad_alloc") != std::string_view::npos;
   std::string text =
-      "[engine] " + std::string(doing) + " the model: " + (is_ours ? "it needs more memory than is available" : trimmed(message));
+      std::string(doing) + " the model: " + (is_ours ? "it needs more memory than is available" : trimmed(message));
   if (code == ErrorCode::kOverloaded) text += " (the engine's memory limit; raise it or use a smaller input)";
   if (contains_any(message, {"Could not find an implementation"}))
     text += "; export the model with an earlier opset, or with other types for that operator";

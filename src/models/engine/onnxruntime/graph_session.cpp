@@ -111,7 +111,7 @@ GraphSession::~GraphSession() {
 Result<std::unique_ptr<GraphSession>> GraphSession::load(std::shared_ptr<Environment> environment, std::string_view onnx,
                                                          const SessionOptions& options, const std::string& weights_folder,
                                                          Bytes weights_bytes) {
-  if (onnx.empty()) return Error{ErrorCode::kCorrupt, "[engine] the model is empty"};
+  if (onnx.empty()) return Error{ErrorCode::kCorrupt, "the model is empty"};
   std::optional<SeparateAllocations> separate;
   if (onnx.size() + weights_bytes >= kSeparateFromBytes) separate.emplace();
   std::unique_ptr<GraphSession> session(new GraphSession(std::move(environment)));
@@ -306,7 +306,7 @@ Status GraphSession::take(std::span<const TensorView> inputs, Ort::Value made, R
 }
 
 Result<std::vector<KernelTime>> GraphSession::kernel_times() {
-  if (!profile_folder_) return Error{ErrorCode::kInvalidArgument, "[engine] the session was loaded without kernel_profile"};
+  if (!profile_folder_) return Error{ErrorCode::kInvalidArgument, "the session was loaded without kernel_profile"};
   return guard("profiling", [&]() -> Result<std::vector<KernelTime>> {
     Ort::AllocatorWithDefaultOptions allocator;
     const std::string file = session_.EndProfilingAllocated(allocator).get();

@@ -127,7 +127,7 @@ Result<std::vector<KernelTime>> read_kernel_profile(const std::string& trace_pat
     return false;
   };
   if (!nlohmann::json::parse(text, read_event, false).is_array())
-    return Error{ErrorCode::kInternal, "[engine] the engine's profile is not readable: check that TMPDIR has free space"};
+    return Error{ErrorCode::kInternal, "the engine's profile is not readable: check that TMPDIR has free space"};
   Optimized optimized = read_optimized(optimized_model_path);
   std::vector<KernelTime> kernels;
   for (const std::string& name : order) {

@@ -23,7 +23,7 @@ Result<std::string> refer_to_weights(const ByteSource& file, std::uint64_t offse
   TIDELINE_TRY(onnx::ModelProto model, parse_without_weights(onnx));
   TIDELINE_CHECK_OK(for_each_tensor(model, [](onnx::TensorProto& tensor) -> Status {
     if (tensor.data_location() != onnx::TensorProto::EXTERNAL) return {};
-    return Error{ErrorCode::kCorrupt, "[engine] a segment must not refer to other files"};
+    return Error{ErrorCode::kCorrupt, "a segment must not refer to other files"};
   }));
   if (std::any_of(model.functions().begin(), model.functions().end(), may_hide_external_data)) return std::string();
   for (onnx::TensorProto& tensor : *model.mutable_graph()->mutable_initializer()) {

@@ -25,7 +25,7 @@ auto guard(std::string_view doing, Body&& body) -> std::invoke_result_t<Body> {
   } catch (const Ort::Exception& exception) {
     return error_of(exception.GetOrtErrorCode(), exception.what(), doing);
   } catch (const std::bad_alloc&) {
-    return Error{ErrorCode::kOverloaded, "[engine] out of memory while " + std::string(doing) + " the model"};
+    return Error{ErrorCode::kOverloaded, "out of memory while " + std::string(doing) + " the model"};
   } catch (const std::exception& exception) {
     return error_of(ORT_FAIL, exception.what(), doing);
   }

@@ -95,7 +95,7 @@ Status Api::check(int status, std::string_view doing, ErrorCode code) const {
   const std::string text = message ? without_sources(message.get()) : fmt::format("error {}", status);
   if (text.find("bad_alloc") != std::string::npos || text.find("Failed to allocate") != std::string::npos)
     code = ErrorCode::kOverloaded;
-  return Error{code, fmt::format("[engine] {} with OpenVINO: {}", doing, text)};
+  return Error{code, fmt::format("{} with OpenVINO: {}", doing, text)};
 }
 
 std::optional<int> element_type_of(DType dtype) {

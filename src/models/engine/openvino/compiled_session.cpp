@@ -19,13 +19,13 @@ constexpr std::string_view kRunning = "running the model";
 constexpr int kInvalidParameter = -14;
 
 Error refused(std::string_view what) {
-  return Error{ErrorCode::kUnsupported, fmt::format("[engine] OpenVINO {}; run this segment on another device", what)};
+  return Error{ErrorCode::kUnsupported, fmt::format("OpenVINO {}; run this segment on another device", what)};
 }
 
 // OpenVINO would read the file that the tensor names, and a segment comes from the network.
 Status check_embedded(const onnx::TensorProto& tensor) {
   if (tensor.data_location() != onnx::TensorProto::EXTERNAL) return {};
-  return Error{ErrorCode::kInvalidArgument, "[engine] the model refers to a file for tensor " + printable(tensor.name())};
+  return Error{ErrorCode::kInvalidArgument, "the model refers to a file for tensor " + printable(tensor.name())};
 }
 
 Status check_embedded(const onnx::SparseTensorProto& tensor) {
@@ -75,7 +75,7 @@ class CompiledSession final : public Session {
   const std::vector<TensorSpec>& inputs() const override { return inputs_; }
   const std::vector<TensorSpec>& outputs() const override { return outputs_; }
   Result<std::vector<KernelTime>> kernel_times() override {
-    return Error{ErrorCode::kInvalidArgument, "[engine] OpenVINO sessions have no kernel profile"};
+    return Error{ErrorCode::kInvalidArgument, "OpenVINO sessions have no kernel profile"};
   }
 
   Status load(std::string_view onnx) {
@@ -91,7 +91,7 @@ class CompiledSession final : public Session {
     try {
       return run_checked(inputs, outputs, options);
     } catch (const std::bad_alloc&) {
-      return Error{ErrorCode::kOverloaded, "[engine] out of memory while running the model"};
+      return Error{ErrorCode::kOverloaded, "out of memory while running the model"};
     }
   }
 
@@ -101,7 +101,7 @@ class CompiledSession final : public Session {
     onnx::ModelProto model;
     if (onnx.size() > limits::kModelFileBytesMax || !model.ParseFromArray(onnx.data(), static_cast<int>(onnx.size())) ||
         !model.has_graph())
-      return Error{ErrorCode::kCorrupt, "[engine] the model is not valid ONNX"};
+      return Error{ErrorCode::kCorrupt, "the model is not valid ONNX"};
     onnx::GraphProto& graph = *model.mutable_graph();
     TIDELINE_CHECK_OK(check_graph(graph));
     for (const auto& function : model.functions())
@@ -266,7 +266,7 @@ Result<std::unique_ptr<Session>> compile_session(Runtime& runtime, std::string_v
     TIDELINE_CHECK_OK(check_not_stopped(options.deadline, options.cancel, "loading"));
     return std::unique_ptr<Session>(std::move(session));
   } catch (const std::bad_alloc&) {
-    return Error{ErrorCode::kOverloaded, "[engine] out of memory while loading the model"};
+    return Error{ErrorCode::kOverloaded, "out of memory while loading the model"};
   }
 }
 

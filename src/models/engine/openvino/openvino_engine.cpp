@@ -59,7 +59,7 @@ class OpenVinoEngine final : public Engine {
   Result<std::unique_ptr<Session>> load_onnx(std::string_view onnx, const SessionOptions& options) override {
     if (onnx.find(kNoiseOpType) != std::string_view::npos)
       return Error{ErrorCode::kUnsupported,
-                   "[engine] OpenVINO cannot run or measure the noise block of model.yaml: use a node with another device"};
+                   "OpenVINO cannot run or measure the noise block of model.yaml: use a node with another device"};
     return compile_session(runtime_, onnx, options);
   }
   std::string version() const override { return version_; }

@@ -18,8 +18,8 @@ namespace {
 constexpr std::size_t kPipeBytes = 256 * 1024;
 constexpr std::size_t kWaitingMax = 256;
 
-Error disconnected(const char* what) { return {ErrorCode::kDisconnected, std::string("[transport] loopback: ") + what}; }
-Error too_late() { return {ErrorCode::kDeadlineExceeded, "[transport] loopback: timed out"}; }
+Error disconnected(const char* what) { return {ErrorCode::kDisconnected, std::string("loopback: ") + what}; }
+Error too_late() { return {ErrorCode::kDeadlineExceeded, "loopback: timed out"}; }
 
 // One direction. Thread-safe.
 class Pipe {
@@ -213,7 +213,7 @@ class LoopbackTransport final : public Transport {
     while (real.port == 0 || (address.port == 0 && registry_->listeners.contains(to_string(real))))
       real.port = registry_->next_port++;
     if (registry_->listeners.contains(to_string(real))) {
-      return Error{ErrorCode::kInvalidArgument, "[transport] loopback: the address " + to_string(real) + " is in use"};
+      return Error{ErrorCode::kInvalidArgument, "loopback: the address " + to_string(real) + " is in use"};
     }
     auto waiting = std::make_shared<Waiting>();
     registry_->listeners[to_string(real)] = waiting;

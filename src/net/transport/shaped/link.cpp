@@ -20,7 +20,7 @@ constexpr std::size_t kFlyingBytesMax = 256u << 20;
 // How late a thread may wake before the link counts as having been idle.
 constexpr std::chrono::milliseconds kLateness{20};
 
-Error too_late() { return {ErrorCode::kDeadlineExceeded, "[transport] timed out waiting for data on the shaped link"}; }
+Error too_late() { return {ErrorCode::kDeadlineExceeded, "timed out waiting for data on the shaped link"}; }
 
 }  // namespace
 

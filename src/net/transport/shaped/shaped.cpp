@@ -30,7 +30,7 @@ struct Link {
   std::atomic<Nanos> delay;
 };
 
-Error was_shut_down() { return {ErrorCode::kDisconnected, "[transport] the connection was shut down"}; }
+Error was_shut_down() { return {ErrorCode::kDisconnected, "the connection was shut down"}; }
 
 class ShapedConnection final : public Connection {
  public:
@@ -77,7 +77,7 @@ class ShapedConnection final : public Connection {
       if (!*pushed) {
         shutdown();
         return Error{ErrorCode::kDeadlineExceeded,
-                     "[transport] the shaped link to " + peer() + " was not fast enough for the deadline"};
+                     "the shaped link to " + peer() + " was not fast enough for the deadline"};
       }
       sent_bytes_.fetch_add(size, std::memory_order_relaxed);
     }

@@ -189,7 +189,7 @@ class TcpConnection final : public Connection {
     if (!got) return got;
     if (*got == 0) {
       if (shut_down_.load(std::memory_order_acquire)) return shut_down_here();
-      return Error{ErrorCode::kDisconnected, "[transport] " + peer_ + " closed the connection"};
+      return Error{ErrorCode::kDisconnected, peer_ + " closed the connection"};
     }
     received_bytes_.fetch_add(*got, std::memory_order_relaxed);
     return got;
@@ -226,12 +226,12 @@ class TcpConnection final : public Connection {
       may_block = false;  // a tick without a byte: from now on poll waits for as long as it takes
       const int timeout = poll_timeout(deadline);
       if (timeout == 0)
-        return Error{ErrorCode::kDeadlineExceeded, "[transport] " + peer_ + " did not respond before the deadline"};
+        return Error{ErrorCode::kDeadlineExceeded, peer_ + " did not respond before the deadline"};
       pollfd wait{socket_.get(), events, 0};
       const int look_ms = static_cast<int>(std::max<std::int64_t>(1, peer_timeout_.count() / 4));
       if (::poll(&wait, 1, timeout < 0 ? look_ms : std::min(timeout, look_ms)) == 0 && host_is_gone()) {
         shutdown();
-        return Error{ErrorCode::kDisconnected, "[transport] the host of " + peer_ + " stopped responding"};
+        return Error{ErrorCode::kDisconnected, "the host of " + peer_ + " stopped responding"};
       }
     }
   }
@@ -257,7 +257,7 @@ class TcpConnection final : public Connection {
     return silent >= peer_timeout_ && silent > between * 3 / 2;
   }
 
-  Error shut_down_here() const { return {ErrorCode::kDisconnected, "[transport] the connection to " + peer_ + " was shut down"}; }
+  Error shut_down_here() const { return {ErrorCode::kDisconnected, "the connection to " + peer_ + " was shut down"}; }
 
   Descriptor socket_;
   const std::string peer_;
@@ -277,7 +277,7 @@ bool set_option(int socket, int level, int name, const Value& value) {
 }  // namespace
 
 Error error_of(int number, const std::string& what) {
-  const std::string text = "[transport] " + what + ": " + (number == EMFILE ? open_file_limit_text() : std::strerror(number));
+  const std::string text = what + ": " + (number == EMFILE ? open_file_limit_text() : std::strerror(number));
   switch (number) {
     case ECONNREFUSED:
     case ECONNRESET:

@@ -53,10 +53,10 @@ std::optional<std::size_t> wait(const std::vector<Attempt>& attempts, SteadyTime
 
 Error failure(const std::vector<Attempt>& attempts, const Address& host, std::optional<Error> reason) {
   const std::string what = "connecting to " + to_string(host);
-  if (attempts.empty()) return reason.value_or(Error{ErrorCode::kNotFound, "[transport] " + to_string(host) + " has no address"});
+  if (attempts.empty()) return reason.value_or(Error{ErrorCode::kNotFound, to_string(host) + " has no address"});
   if (!reason) reason = error_of(*attempts.front().error, what);
   if (attempts.size() == 1 || attempts.front().error == EMFILE) return *reason;
-  std::string text = "[transport] " + what + ":";
+  std::string text = what + ":";
   for (const Attempt& attempt : attempts)
     text += (&attempt == &attempts.front() ? " " : "; ") + to_string(numeric(*attempt.address)) + ": " +
             (attempt.error ? std::strerror(*attempt.error) : "no response");
@@ -86,7 +86,7 @@ std::vector<SocketAddress> by_turns(std::vector<SocketAddress> addresses) {
 
 Result<Descriptor> dial(const std::vector<SocketAddress>& addresses, const Address& host, SteadyTime deadline,
                         const CancelToken* cancel) {
-  const std::string what = "[transport] connecting to " + to_string(host);
+  const std::string what = "connecting to " + to_string(host);
   std::vector<Attempt> attempts;
   SteadyTime next_at = Clock::now();
   while (true) {

@@ -67,7 +67,7 @@ Result<std::vector<SocketAddress>> resolve(const Address& address, bool passive,
   const std::string host = "the host of " + to_string(address);
   if (lookups_under_way.fetch_add(1) >= limits::kResolverThreadsMax) {
     --lookups_under_way;
-    return Error{ErrorCode::kOverloaded, "[transport] " + host + " cannot be resolved: " +
+    return Error{ErrorCode::kOverloaded, host + " cannot be resolved: " +
                                              std::to_string(limits::kResolverThreadsMax) + " lookups are already in progress"};
   }
   try {
@@ -80,7 +80,7 @@ Result<std::vector<SocketAddress>> resolve(const Address& address, bool passive,
     }).detach();
   } catch (const std::system_error&) {
     --lookups_under_way;
-    return Error{ErrorCode::kOverloaded, "[transport] cannot start a thread to resolve " + host};
+    return Error{ErrorCode::kOverloaded, "cannot start a thread to resolve " + host};
   }
 
   std::optional<CancelToken::Watch> watch;
@@ -96,11 +96,11 @@ Result<std::vector<SocketAddress>> resolve(const Address& address, bool passive,
   else
     question->changed.wait_until(lock, deadline, ready);
   if (!question->answer) {
-    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "[transport] interrupted"};
-    return Error{ErrorCode::kDeadlineExceeded, "[transport] could not resolve " + host + " before the deadline"};
+    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
+    return Error{ErrorCode::kDeadlineExceeded, "could not resolve " + host + " before the deadline"};
   }
   if (question->answer->error != 0)
-    return Error{ErrorCode::kNotFound, "[transport] " + host + " is not known: " + ::gai_strerror(question->answer->error)};
+    return Error{ErrorCode::kNotFound, host + " is not known: " + ::gai_strerror(question->answer->error)};
   return std::move(question->answer->addresses);
 }
 

@@ -37,9 +37,9 @@ Status TlsConnection::handshake(SteadyTime deadline) {
 
 Status TlsConnection::check_first_byte(std::byte first, SteadyTime deadline) {
   if (first == kHandshakeRecord || first == kAlertRecord) return {};
-  if (first != kPlainHello) return Error{ErrorCode::kUnauthenticated, fmt::format("[tls] {} does not speak TLS", peer())};
+  if (first != kPlainHello) return Error{ErrorCode::kUnauthenticated, fmt::format("{} does not speak TLS", peer())};
   if (side_ == trust::Side::kClient)
-    return Error{ErrorCode::kUnauthenticated, fmt::format("[tls] {} does not use TLS; start that node with --trust", peer())};
+    return Error{ErrorCode::kUnauthenticated, fmt::format("{} does not use TLS; start that node with --trust", peer())};
   // A refusal in the plain protocol, which every release can show.
   wire::Hello refusal;
   refusal.role = wire::Role::kNode;
@@ -49,7 +49,7 @@ Status TlsConnection::check_first_byte(std::byte first, SteadyTime deadline) {
   TIDELINE_TRY(const auto bytes, wire::encode_hello(refusal));
   const std::span<const std::byte> piece(bytes);
   (void)inner_->send({&piece, 1}, deadline);
-  return Error{ErrorCode::kUnauthenticated, fmt::format("[tls] {} is not accepted: it connected without --trust", peer())};
+  return Error{ErrorCode::kUnauthenticated, fmt::format("{} is not accepted: it connected without --trust", peer())};
 }
 
 Status TlsConnection::flush(SteadyTime deadline) {

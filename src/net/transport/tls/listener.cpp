@@ -43,8 +43,8 @@ class TlsListener final : public Listener {
   Result<std::unique_ptr<Connection>> accept(SteadyTime deadline) override {
     std::unique_lock lock(mutex_);
     if (!wait_for(changed_, lock, deadline, [&] { return is_shut_down_ || !established_.empty() || error_; }))
-      return Error{ErrorCode::kDeadlineExceeded, "[transport] no client connected before the deadline"};
-    if (is_shut_down_) return Error{ErrorCode::kDisconnected, "[transport] the listener was shut down"};
+      return Error{ErrorCode::kDeadlineExceeded, "no client connected before the deadline"};
+    if (is_shut_down_) return Error{ErrorCode::kDisconnected, "the listener was shut down"};
     if (established_.empty()) return *std::exchange(error_, std::nullopt);
     std::unique_ptr<Connection> connection = std::move(established_.front());
     established_.pop_front();
@@ -151,7 +151,7 @@ class TlsListener final : public Listener {
     std::size_t most = 0;
     for (const Handshake& handshake : handshakes_) most = std::max(most, ++counts[handshake.host]);
     const auto oldest = std::ranges::find_if(handshakes_, [&](const Handshake& each) { return counts[each.host] == most; });
-    drops_.log(LogLevel::kWarning, "[tls] too many handshakes at once; dropped the oldest from " + oldest->host);
+    drops_.log(LogLevel::kWarning, "too many handshakes at once; dropped the oldest from " + oldest->host);
     handshakes_.erase(oldest);
   }
 

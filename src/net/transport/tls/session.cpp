@@ -149,7 +149,7 @@ void Session::close() {
 Status Session::review(const std::shared_ptr<const trust::Policy>& policy) {
   // The peer cannot tell an expiry from a renewal, because it sees our certificate only in the handshake.
   if (const auto& own = policy->identity(); own && began_ <= own->not_after && trust::wall_now() > own->not_after) {
-    failure_ = Error{ErrorCode::kDisconnected, fmt::format("[tls] closed the connection to {}: our certificate expired on {}",
+    failure_ = Error{ErrorCode::kDisconnected, fmt::format("closed the connection to {}: our certificate expired on {}",
                                                            address_, trust::format_time(own->not_after))};
     return *failure_;
   }
@@ -158,7 +158,7 @@ Status Session::review(const std::shared_ptr<const trust::Policy>& policy) {
       policy->review(peer_.chain, side_ == trust::Side::kServer ? trust::Side::kClient : trust::Side::kServer);
   reviewed_ = policy;
   if (verdict.identity) return {};
-  failure_ = Error{ErrorCode::kDisconnected, fmt::format("[tls] closed the connection to {}: {}", address_, verdict.reason)};
+  failure_ = Error{ErrorCode::kDisconnected, fmt::format("closed the connection to {}: {}", address_, verdict.reason)};
   return *failure_;
 }
 
@@ -173,17 +173,17 @@ Error Session::explain(int kind) const {
   const int reason = ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL ? ERR_GET_REASON(ERR_peek_error()) : 0;
   const std::string text = trust::openssl_reason();
   const auto rejected = [&](std::string_view why) {
-    return Error{ErrorCode::kUnauthenticated, fmt::format("[tls] {} is not accepted: {}", address_, why)};
+    return Error{ErrorCode::kUnauthenticated, fmt::format("{} is not accepted: {}", address_, why)};
   };
   if (kind == SSL_ERROR_ZERO_RETURN)
-    return {ErrorCode::kDisconnected, fmt::format("[transport] {} closed the connection", address_)};
+    return {ErrorCode::kDisconnected, fmt::format("{} closed the connection", address_)};
   if (!peer_.verdict.reason.empty()) return rejected(peer_.verdict.reason);
   if (const std::string_view why = rejection_of(reason - SSL_AD_REASON_OFFSET); !why.empty())
-    return {ErrorCode::kUnauthenticated, fmt::format("[tls] {} refused the connection: {}", address_, why)};
+    return {ErrorCode::kUnauthenticated, fmt::format("{} refused the connection: {}", address_, why)};
   if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) return rejected("it has sent no certificate");
   if (reason == SSL_R_UNSUPPORTED_PROTOCOL) return rejected("it does not support TLS 1.3");
   // A damaged record is a broken link, which a new connection may mend.
-  if (is_established_) return {ErrorCode::kDisconnected, fmt::format("[tls] the connection to {} failed: {}", address_, text)};
+  if (is_established_) return {ErrorCode::kDisconnected, fmt::format("the connection to {} failed: {}", address_, text)};
   return rejected("the TLS handshake failed: " + text);
 }
 

@@ -24,13 +24,13 @@ class TlsTransport final : public Transport {
     if (cancel != nullptr) watch.emplace(cancel->source(), [raw = connection.get()] { raw->shutdown(); });
     const Status done = connection->handshake(deadline);
     watch.reset();
-    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "[tls] the handshake was interrupted"};
+    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, "the handshake was interrupted"};
     TIDELINE_CHECK_OK(done);
     return std::unique_ptr<Connection>(std::move(connection));
   }
 
   Result<std::unique_ptr<Listener>> listen(const Address& address) override {
-    if (credentials_->folder().empty()) return Error{ErrorCode::kInvalidArgument, "[tls] listening needs a certificate"};
+    if (credentials_->folder().empty()) return Error{ErrorCode::kInvalidArgument, "listening needs a certificate"};
     TIDELINE_TRY(auto listener, tcp_->listen(address));
     return tls::make_listener(std::move(listener), credentials_, anonymous_clients_);
   }

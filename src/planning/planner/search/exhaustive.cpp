@@ -88,7 +88,7 @@ Result<Solution> solve_exhaustive(const Problem& problem, const SolveContext& co
   const Error too_many{
       ErrorCode::kUnsupported,
       fmt::format(
-          "[plan] exhaustive tries at most {} placements of {} blocks at {} positions, and there are more: use --planner {}",
+          "exhaustive tries at most {} placements of {} blocks at {} positions, and there are more: use --planner {}",
           placements_max, problem.blocks, problem.places.size(),
           problem.edges ? "min-cut" : (problem.may_come_back ? "route" : "aaiot"))};
   const auto is_too_many = [&](bool may_come_back) {
@@ -106,7 +106,7 @@ Result<Solution> solve_exhaustive(const Problem& problem, const SolveContext& co
   Odometer odometer(problem, may_come_back);
   do {
     if (++stats.considered > placements_max) return too_many;
-    if (stats.considered % 1024 == 0 && context.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+    if (stats.considered % 1024 == 0 && context.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     const std::optional<Rank> rank = context.judge(odometer.places());
     if (!rank) {
       ++stats.pruned_memory;

@@ -77,7 +77,7 @@ Status adopt(const Table& table, const WayOut& way, WalkPlan& plan) {
     }
   }
   auto value = walk_value(table, plan.walk);
-  if (!value) return Error{ErrorCode::kInternal, "[plan] defect: " + value.error().message};
+  if (!value) return Error{ErrorCode::kInternal, "defect: " + value.error().message};
   plan.value = std::move(*value);
   return {};
 }

@@ -339,7 +339,7 @@ class LineParts final : public PartProblem {
 Result<GraphPeriod> least_period(const PartProblem& problem, const GraphPeriodOptions& options) {
   if (problem.graph().ops > limits::kGraphPeriodOpsMax)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[plan] the period of a graph is planned for at most {} ops, this one has {}",
+                 fmt::format("the period of a graph is planned for at most {} ops, this one has {}",
                              limits::kGraphPeriodOpsMax, problem.graph().ops)};
   GraphPeriod answer;
   // Nothing but free ops.
@@ -349,7 +349,7 @@ Result<GraphPeriod> least_period(const PartProblem& problem, const GraphPeriodOp
   }
   answer.bound = problem.lower_bound();
   if (!std::isfinite(answer.bound) || answer.bound >= options.below)
-    return Error{ErrorCode::kInfeasible, "[plan] no placement has a period that small"};
+    return Error{ErrorCode::kInfeasible, "no placement has a period that small"};
   // Something to begin with: the best over the prefixes of an order, all of them are few.
   FoundParts best{.period = options.below};
   {
@@ -361,7 +361,7 @@ Result<GraphPeriod> least_period(const PartProblem& problem, const GraphPeriodOp
       FoundParts found;
       PartSearch search(problem, prefixes, patient, answer.parts_seen);
       const PartSearch::End end = search.run(cap, found);
-      if (end == PartSearch::End::kCancelled) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+      if (end == PartSearch::End::kCancelled) return Error{ErrorCode::kCancelled, "interrupted"};
       if (end == PartSearch::End::kFound && found.period < best.period) best = std::move(found);
       if (end != PartSearch::End::kNothing || cap >= options.below) break;
       cap = std::min(options.below, answer.bound + 2 * (cap - answer.bound));
@@ -371,7 +371,7 @@ Result<GraphPeriod> least_period(const PartProblem& problem, const GraphPeriodOp
   PartWalker walker(problem.graph());
   double step = 0.0025;
   while (true) {
-    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+    if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     // Below what there is, however little: then nothing under the cap means that it is the best.
     const double below = std::nextafter(best.period, 0);
     if (answer.bound >= below) break;
@@ -380,7 +380,7 @@ Result<GraphPeriod> least_period(const PartProblem& problem, const GraphPeriodOp
     FoundParts found;
     PartSearch search(problem, walker, options, answer.parts_seen);
     const PartSearch::End end = search.run(cap, found);
-    if (end == PartSearch::End::kCancelled) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+    if (end == PartSearch::End::kCancelled) return Error{ErrorCode::kCancelled, "interrupted"};
     if (end == PartSearch::End::kTooMuch) break;
     if (end == PartSearch::End::kNothing) {
       answer.bound = cap;
@@ -392,7 +392,7 @@ Result<GraphPeriod> least_period(const PartProblem& problem, const GraphPeriodOp
   }
   if (answer.bound >= std::nextafter(best.period, 0)) answer.bound = best.period;
   if (best.part.empty() && answer.bound == best.period)
-    return Error{ErrorCode::kInfeasible, "[plan] no placement has a period that small"};
+    return Error{ErrorCode::kInfeasible, "no placement has a period that small"};
   answer.period = best.period;
   answer.part = std::move(best.part);
   answer.kind = std::move(best.kind);

@@ -154,7 +154,7 @@ class RouteSums {
 // the best of all.
 Result<RouteUse> least_sum(const Table& table, const Question& question, const GraphRoute& route,
                            std::optional<std::uint32_t> only, const CancelToken& cancel) {
-  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   const RouteSums sums(table, question, route, only);
   const std::vector<std::size_t> lossless(route.links.size(), 0);
   const auto without_losses = [&](bool is_best) -> Result<RouteUse> {
@@ -172,11 +172,11 @@ Result<RouteUse> least_sum(const Table& table, const Question& question, const G
   std::set<std::vector<std::size_t>> seen;
   const auto attempt = [&](const std::vector<std::size_t>& rungs) -> Status {
     if (!seen.insert(rungs).second) return {};
-    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     Choice choice{.rungs = rungs, .use = {.position = {}, .codecs = sums.codecs(rungs)}};
     TIDELINE_TRY(choice.use.position, sums.place(rungs));
     const auto value = walk_value(table, graph_walk(table, route, choice.use.position, choice.use.codecs));
-    if (!value) return Error{ErrorCode::kInternal, "[plan] defect: " + value.error().message};
+    if (!value) return Error{ErrorCode::kInternal, "defect: " + value.error().message};
     choice.accuracy = value->total.accuracy;
     open.emplace(std::pair(value->total.of(question.objective), value->total.latency_ms), std::move(choice));
     return {};

@@ -65,7 +65,7 @@ std::vector<std::uint32_t> codecs_of(const GraphPeriod& found, const std::vector
 Result<WalkPlan> judged(const Table& table, std::string_view planner, TableWalk walk) {
   WalkPlan plan{.planner = std::string(planner), .walk = std::move(walk), .value = {}, .note = ""};
   auto value = walk_value(table, plan.walk);
-  if (!value) return Error{ErrorCode::kInternal, "[plan] defect: " + value.error().message};
+  if (!value) return Error{ErrorCode::kInternal, "defect: " + value.error().message};
   plan.value = std::move(*value);
   return plan;
 }
@@ -100,7 +100,7 @@ Result<RoutePeriod> route_period(const Table& table, const Question& question, c
   TIDELINE_TRY(WalkPlan plan, judged(table, "down-sets", graph_walk(table, route, found->part, codecs_of(*found, codes))));
   if (const double period = plan.value.total.period_ms; std::abs(period - found->period) > 1e-9 * period)
     return Error{ErrorCode::kInternal,
-                 fmt::format("[plan] defect: down-sets found a period of {} ms, and it is {} ms", found->period, period)};
+                 fmt::format("defect: down-sets found a period of {} ms, and it is {} ms", found->period, period)};
   return RoutePeriod{.plan = std::move(plan), .bound = found->bound};
 }
 
@@ -156,8 +156,8 @@ Status each_placement(const Table& table, const Question& question, std::size_t 
         if (++tried > most)
           return Error{
               ErrorCode::kUnsupported,
-              fmt::format("[plan] at most {} placements of a graph of ops are tried one by one, and this one has more", most)};
-        if (tried % 1024 == 0 && cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+              fmt::format("at most {} placements of a graph of ops are tried one by one, and this one has more", most)};
+        if (tried % 1024 == 0 && cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
         std::vector<std::uint32_t> codecs;
         for (std::size_t i = 0; i < code.size(); ++i) codecs.push_back(codes[i][code[i]].codec);
         TIDELINE_TRY(WalkPlan plan, judged(table, "exhaustive", graph_walk(table, route, position, codecs)));
@@ -288,7 +288,7 @@ Result<WalkPlan> plan_graph(const Table& table, const Question& question, std::s
   const std::string_view own = is_period ? "down-sets" : "min-cut";
   if (planner != "auto" && planner != own)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[plan] '{}' does not plan a graph of ops for {}: use auto, {} or exhaustive", printable(planner),
+                 fmt::format("'{}' does not plan a graph of ops for {}: use auto, {} or exhaustive", printable(planner),
                              to_string(question.objective), own)};
   const GraphRoutes routes = graph_routes(table, limits::kGraphRoutesMax);
   auto plan = is_period ? plan_period(table, question, routes, cancel) : plan_sum(table, question, routes, cancel);

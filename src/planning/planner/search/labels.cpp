@@ -82,7 +82,7 @@ class LabelSearch {
     std::fill(row_.begin(), row_.end(), 0.0);
     keep(now, problem_.start, row_, {}, kNone, question_.no_return ? bit(problem_.stations[problem_.start].device) : 0);
     for (std::size_t block = 0; block <= problem_.blocks; ++block) {
-      if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+      if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       make_hops(now, block, std::nullopt);
       if (too_many_) return Error{ErrorCode::kUnsupported, ""};
       next.clear();

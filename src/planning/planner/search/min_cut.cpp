@@ -129,10 +129,10 @@ class MinCut {
 Result<Solution> solve_min_cut(const Problem& problem, const SolveContext&) {
   if (problem.may_come_back || !problem.start.empty() || !problem.is_chain())
     return Error{ErrorCode::kUnsupported,
-                 "[plan] min-cut places single ops, of tables, or of a model with `plan` and `run`: use --planner route here"};
+                 "min-cut places single ops, of tables, or of a model with `plan` and `run`: use --planner route here"};
   const std::size_t variables = problem.blocks * (problem.places.size() - 1);
   if (variables > limits::kMinCutVariablesMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("[plan] min-cut takes at most {} ops times links, this table has {}",
+    return Error{ErrorCode::kUnsupported, fmt::format("min-cut takes at most {} ops times links, this table has {}",
                                                       limits::kMinCutVariablesMax, variables)};
   return Solution{.places = MinCut(problem).solve(), .stats = {.considered = variables}};
 }

@@ -30,10 +30,10 @@ class Maker {
 
   Result<WalkProblem> make(const Question& question) {
     if (problem_.edges || !problem_.may_come_back)
-      return Error{ErrorCode::kUnsupported, "[plan] objectives and limits need a chain of blocks and unrestricted routes"};
+      return Error{ErrorCode::kUnsupported, "objectives and limits need a chain of blocks and unrestricted routes"};
     if (!is_additive(problem_))
       return Error{ErrorCode::kUnsupported,
-                   "[plan] the profiles' corrections are so large that segment times would be negative: plan for latency without "
+                   "the profiles' corrections are so large that segment times would be negative: plan for latency without "
                    "limits, or measure again with a longer --profile-time"};
     walks_ = {.blocks = problem_.blocks, .devices = problem_.nodes, .ways = 2 * cost_.cluster->links.size()};
     walks_.source = static_cast<std::uint32_t>(problem_.node(0));
@@ -194,7 +194,7 @@ class Maker {
     for (const auto& list : children) count += static_cast<double>(list.size()) * (3 + static_cast<double>(list.size()));
     const auto codecs = static_cast<std::uint32_t>(walks_.codes.size() + 1);
     if (count * codecs > limits::kWalkHopsMax)
-      return Error{ErrorCode::kUnsupported, fmt::format("[plan] a node of this cluster has too many neighbours for objectives "
+      return Error{ErrorCode::kUnsupported, fmt::format("a node of this cluster has too many neighbours for objectives "
                                                         "and limits: {:.0f} link pairs in {} codecs, at most {}",
                                                         count, codecs, limits::kWalkHopsMax)};
     for (std::size_t place = places; place-- > 1;) {

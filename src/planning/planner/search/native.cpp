@@ -8,7 +8,7 @@ Result<Solution> solve_native(const Problem& problem, const SolveContext& contex
   std::optional<Rank> best_rank;
   PlannerStats stats;
   for (std::uint32_t place = 0; place < problem.places.size(); ++place) {
-    if (context.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+    if (context.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     std::vector<std::uint32_t> everything(problem.blocks, place);
     const std::optional<Rank> rank = context.judge(everything);
     ++stats.considered;

@@ -47,16 +47,16 @@ std::vector<std::uint32_t> placement_of(const Problem& problem, const PairCut& p
 
 Result<std::vector<PairCut>> search_pairs(const Problem& problem, const CancelToken& cancel) {
   if (problem.edges)
-    return Error{ErrorCode::kUnsupported, "[plan] the best cut for each pair of nodes is available only for a chain of blocks"};
+    return Error{ErrorCode::kUnsupported, "the best cut for each pair of nodes is available only for a chain of blocks"};
   const auto places = static_cast<std::uint32_t>(problem.places.size());
   if (static_cast<double>(places) * places * static_cast<double>(problem.blocks) > limits::kPairStepsMax)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[plan] the best cut for each pair of nodes takes too long for {} blocks at {} positions",
+                 fmt::format("the best cut for each pair of nodes takes too long for {} blocks at {} positions",
                              problem.blocks, places)};
   const SegmentTimes times(problem);
   std::vector<PairCut> best(problem.nodes * problem.nodes);
   for (std::uint32_t first = 0; first < places; ++first) {
-    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     for (std::uint32_t second = 0; second < places; ++second) {
       // Who may not come back goes up from the first to the second.
       if (problem.node(first) == problem.node(second) || (!problem.may_come_back && !problem.is_up(first, second))) continue;

@@ -342,7 +342,7 @@ FoundWalk measured(const WalkProblem& problem, Steps steps) {
 }
 
 Error carries_both() {
-  return Error{ErrorCode::kUnsupported, "[plan] a link would carry both requests and a result of significant size"};
+  return Error{ErrorCode::kUnsupported, "a link would carry both requests and a result of significant size"};
 }
 
 // The walk of the steps that were looked for within the period; none: there are none.
@@ -389,7 +389,7 @@ Result<FoundWalk> least_period_pipeline(const WalkProblem& problem, const Cancel
   double low = 0;
   Pipeline pipeline(problem);
   while (best.period > 0) {
-    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+    if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     const bool is_last = best.period - low <= best.period * kBracket;
     const double goal = is_last ? best.period * (1 - kRelativeGap) : (low + best.period) / 2;
     std::optional<Steps> steps = pipeline.decide(goal);

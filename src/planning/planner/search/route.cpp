@@ -49,7 +49,7 @@ class Search {
   // The places of the blocks; empty when no walk has enough segments.
   Result<std::vector<std::uint32_t>> solve(const CancelToken& cancel) {
     for (std::size_t cut = 0; cut <= problem_.blocks; ++cut) {
-      if (cut % 64 == 0 && cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+      if (cut % 64 == 0 && cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       if (cut > 0) compute(cut);
       for (std::size_t layer = 0; layer < kLayers; ++layer)
         moves_[layer].move(cut, cut + layer == 0, [&](std::size_t place) { return ended(cut, place, layer); });
@@ -130,12 +130,12 @@ Result<Solution> solve(const Problem& problem, std::size_t segments_min, std::st
   if (problem.edges)
     return Error{
         ErrorCode::kUnsupported,
-        fmt::format("[plan] {} takes a chain of blocks, and the edges of this table are a graph: use --planner min-cut", name)};
+        fmt::format("{} takes a chain of blocks, and the edges of this table are a graph: use --planner min-cut", name)};
   const std::size_t layers = segments_min > 1 ? 3 : 1;
   const std::size_t states = (problem.blocks + 1) * problem.places.size() * layers;
   if (states > limits::kRouteStatesMax)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[plan] {} takes at most {} states, and {} blocks at {} positions have {}", name,
+                 fmt::format("{} takes at most {} states, and {} blocks at {} positions have {}", name,
                              limits::kRouteStatesMax, problem.blocks, problem.places.size(), states)};
   const auto is_possible = [&](const Solution& solution) {
     return fits_memory(problem, solution.places) && is_short_enough(problem, solution.places);
@@ -154,7 +154,7 @@ Result<Solution> solve(const Problem& problem, std::size_t segments_min, std::st
   auto up = search_segments(problem, {false, segments_min}, cancel);
   if (!up && up.error().code == ErrorCode::kInfeasible)
     return Error{ErrorCode::kUnsupported,
-                 "[plan] no route that returns to the source after the last block meets the memory limits, and those that return "
+                 "no route that returns to the source after the last block meets the memory limits, and those that return "
                  "earlier need two segments on one node: use --planner exhaustive, or raise `memory` in the cluster file"};
   if (!up) return up.error();
   up->by = "chain-exact";

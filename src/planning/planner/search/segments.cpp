@@ -43,7 +43,7 @@ class SegmentSearch {
 
   Result<Solution> solve(const CancelToken& cancel) {
     for (std::size_t cut = 0; cut <= problem_.blocks; ++cut) {
-      if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+      if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
       if (cut > 0)
         for (std::size_t place = 0; place < places_; ++place) end_at(place, cut);
       move(cut);
@@ -142,7 +142,7 @@ Result<Solution> search_segments(const Problem& problem, const SegmentSearchOpti
   const std::size_t states = problem.places.size() * (problem.blocks + 1) * (options.segments_min > 1 ? kLayers : 1);
   if (states > limits::kSegmentStatesMax)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[plan] searching segment by segment takes at most {} states, and {} blocks at {} positions have {}",
+                 fmt::format("searching segment by segment takes at most {} states, and {} blocks at {} positions have {}",
                              limits::kSegmentStatesMax, problem.blocks, problem.places.size(), states)};
   return SegmentSearch(problem, options).solve(cancel);
 }
@@ -150,7 +150,7 @@ Result<Solution> search_segments(const Problem& problem, const SegmentSearchOpti
 Result<Solution> solve_chain_exact(const Problem& problem, const SolveContext& context) {
   if (problem.edges)
     return Error{ErrorCode::kUnsupported,
-                 "[plan] chain-exact takes a chain of blocks, and the edges of this table are a graph: use --planner min-cut"};
+                 "chain-exact takes a chain of blocks, and the edges of this table are a graph: use --planner min-cut"};
   return search_segments(problem, {}, context.cancel);
 }
 

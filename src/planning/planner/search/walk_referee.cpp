@@ -97,8 +97,8 @@ class Referee {
   Status judge() {
     if (walks_.size() >= walks_max_)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[plan] exhaustive tries at most {} walks, and there are more: use --planner labels", walks_max_)};
-    if (walks_.size() % 1024 == 0 && cancel_.cancelled()) return Error{ErrorCode::kCancelled, "[plan] interrupted"};
+                   fmt::format("exhaustive tries at most {} walks, and there are more: use --planner labels", walks_max_)};
+    if (walks_.size() % 1024 == 0 && cancel_.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     TIDELINE_TRY(WalkValue value, walk_value(table_, walk_));
     walks_.push_back({.planner = "exhaustive", .walk = walk_, .value = std::move(value), .note = ""});
     return {};
@@ -140,7 +140,7 @@ bool keeps_limits(const Table& table, const Question& question, const WalkPlan& 
 
 Result<std::vector<WalkPlan>> all_walks(const Table& table, std::size_t walks_max, const CancelToken& cancel) {
   if (table.op_count() > limits::kRefereeOpsMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("[plan] exhaustive takes at most {} ops: use --planner labels for {}",
+    return Error{ErrorCode::kUnsupported, fmt::format("exhaustive takes at most {} ops: use --planner labels for {}",
                                                       limits::kRefereeOpsMax, table.op_count())};
   return Referee(table, walks_max, cancel).run();
 }

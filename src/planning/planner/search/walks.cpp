@@ -49,7 +49,7 @@ std::string what_to_drop(const Question& question) {
 
 Error too_many(const Question& question) {
   return Error{ErrorCode::kUnsupported,
-               fmt::format("[plan] an exact search needs too many combinations: drop {}", what_to_drop(question))};
+               fmt::format("an exact search needs too many combinations: drop {}", what_to_drop(question))};
 }
 
 constexpr const char* kNoReturn =
@@ -320,7 +320,7 @@ Result<FoundWalks> best_split_walk(const WalkProblem& problem, const Question& q
   if (!amount) {
     TIDELINE_TRY(FoundWalks best, best_walk(problem, question, cancel));
     if (takes_two_devices(problem, best.walks[0].steps)) return best;
-    return Error{ErrorCode::kUnsupported, "[plan] the best split for the period is known only where it is the best of all"};
+    return Error{ErrorCode::kUnsupported, "the best split for the period is known only where it is the best of all"};
   }
   LabelQuestion labels{.minimise = {*amount}};
   set_limits(problem, question, labels);
@@ -388,17 +388,17 @@ Status check_judged(const Question& question, const WalkProblem& problem, const 
   const Values searched = values_of(problem, walk);
   if (!is_near(searched.output_error, judged.output_error))
     return Error{ErrorCode::kInternal,
-                 fmt::format("[plan] defect: the search has an output error of {}, and the definition says {}",
+                 fmt::format("defect: the search has an output error of {}, and the definition says {}",
                              searched.output_error, judged.output_error)};
   for (const Objective objective : kObjectives) {
     if (!is_near(searched.of(objective), judged.of(objective)))
-      return Error{ErrorCode::kInternal, fmt::format("[plan] defect: the search has {} of {}, and the definition says {}",
+      return Error{ErrorCode::kInternal, fmt::format("defect: the search has {} of {}, and the definition says {}",
                                                      to_string(objective), searched.of(objective), judged.of(objective))};
     const auto limit = question.limits.of(objective);
     if (!limit) continue;
     const double loose = objective == Objective::kAccuracy ? *limit - kSameValue : *limit * (1 + kSameValue);
     if (!keeps(objective, judged.limited(objective), loose))
-      return Error{ErrorCode::kInternal, fmt::format("[plan] defect: a plan breaks the limit on {}", to_string(objective))};
+      return Error{ErrorCode::kInternal, fmt::format("defect: a plan breaks the limit on {}", to_string(objective))};
   }
   return {};
 }

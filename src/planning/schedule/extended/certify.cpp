@@ -8,7 +8,7 @@
 namespace tideline::schedule {
 namespace {
 
-Error refused(std::string message) { return {ErrorCode::kInvalidArgument, "[schedule] " + std::move(message)}; }
+Error refused(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 // The least of work * max(1, 1 / (s left)) + output * max(1, 1 / ((1 - s) left)) over the shares 0 < s < 1: what the slices of a
 // task cost when computing at its mean rate costs `work`, sending `output`, and `left` seconds of the limit are left. Convex

@@ -11,7 +11,7 @@ namespace {
 
 constexpr double kTolerance = 1e-9;
 
-Error broken(std::string message) { return {ErrorCode::kInvalidArgument, "[schedule] " + std::move(message)}; }
+Error broken(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 // The latency of one second's data of task j on one server, from the slices; an error names what is too small.
 Result<double> latency_of(const Instance& instance, std::size_t j, const Touch& touch, const Grant& grant, double cloud_s) {

@@ -85,7 +85,7 @@ double cloud_time_s(const Instance& instance, const Task& task, std::uint32_t la
 
 Result<Reduction> reduce_extended(const Instance& instance, const ExtendedOptions& options) {
   if (!(options.cloud_gflop_s > 0) || !std::isfinite(options.cloud_gflop_s))
-    return Error{ErrorCode::kInvalidArgument, "[schedule] the cloud needs a speed above 0 (--cloud-gflops)"};
+    return Error{ErrorCode::kInvalidArgument, "the cloud needs a speed above 0 (--cloud-gflops)"};
   Reduction reduction;
   reduction.instance.bandwidth_share = instance.bandwidth_share;
   reduction.instance.servers = instance.servers;
@@ -107,7 +107,7 @@ Result<Reduction> reduce_extended(const Instance& instance, const ExtendedOption
       choices += grants.size();
       if (choices > limits::kReductionChoicesMax)
         return Error{ErrorCode::kOverloaded,
-                     fmt::format("[schedule] the extended model of this instance has over {} choices: use fewer tasks",
+                     fmt::format("the extended model of this instance has over {} choices: use fewer tasks",
                                  limits::kReductionChoicesMax)};
       reduction.instance.models.push_back(std::move(model));
     }

@@ -53,7 +53,7 @@ Result<std::unique_ptr<OnlinePolicy>> make_online_policy(std::string_view name, 
     std::vector<std::string_view> names;
     for (const OnlinePolicyEntry& known : kPolicies) names.push_back(known.name);
     const std::string_view meant = nearest(name, names);
-    return Error{ErrorCode::kNotFound, fmt::format("[schedule] no online policy is called '{}'{}", printable(name),
+    return Error{ErrorCode::kNotFound, fmt::format("no online policy is called '{}'{}", printable(name),
                                                    meant.empty() ? "" : fmt::format("; did you mean '{}'?", meant))};
   }
   OnlineRequest checked = request;
@@ -61,11 +61,11 @@ Result<std::unique_ptr<OnlinePolicy>> make_online_policy(std::string_view name, 
   if (!has_history) {
     if (entry->needs_history)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[schedule] policy '{}' learns from tasks seen before: give them with --history FILE", name)};
+                   fmt::format("policy '{}' learns from tasks seen before: give them with --history FILE", name)};
   } else {
     if (request.history->servers.size() != request.instance.servers.size())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[schedule] the history has {} servers and the instance {}: they must be the same servers",
+                   fmt::format("the history has {} servers and the instance {}: they must be the same servers",
                                request.history->servers.size(), request.instance.servers.size())};
     if (checked.horizon == 0) checked.horizon = static_cast<std::uint32_t>(request.history->tasks.size());
   }

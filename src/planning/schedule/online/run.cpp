@@ -55,7 +55,7 @@ class Account {
 
  private:
   Error contradiction(const std::string& what) const {
-    return {ErrorCode::kInternal, fmt::format("[schedule] policy '{}' {}", run_.schedule.policy, what)};
+    return {ErrorCode::kInternal, fmt::format("policy '{}' {}", run_.schedule.policy, what)};
   }
 
   OnlineRun run_;
@@ -72,7 +72,7 @@ Result<OnlineRun> run_online(std::string_view policy_name, const OnlineRequest& 
   account.run().schedule.chosen = policy->chosen();
   std::size_t done = 0;
   for (const Event& event : events) {
-    if (request.cancel.cancelled()) return Error{ErrorCode::kCancelled, "[schedule] interrupted"};
+    if (request.cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
     if (event.kind == Event::Kind::kArrive) {
       const auto start = std::chrono::steady_clock::now();
       const Decision decision = policy->arrive(event.task);

@@ -106,7 +106,7 @@ Result<ChannelPruner> ChannelPruner::prepare(const Task& task) {
     const ChannelGroup& first = pruner.groups_.front().members;
     example = fmt::format(" ('{}': {})", printable(pruner.layers_.found[first.writers.front()].name), first.obstacle);
   }
-  return Error{ErrorCode::kUnsupported, fmt::format("[compress] no layer has channels that can be removed{}", example)};
+  return Error{ErrorCode::kUnsupported, fmt::format("no layer has channels that can be removed{}", example)};
 }
 
 Status ChannelPruner::order_channels() {

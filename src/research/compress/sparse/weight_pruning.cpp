@@ -82,7 +82,7 @@ Result<SparseModel> sparse_model(const Task& task) {
   for (Layer& layer : all.found) {
     if (!all_finite(floats_of(*find_initializer(sparse.model.graph(), layer.weight))))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[compress] the weights of '{}' are not finite", printable(layer.name))};
+                   fmt::format("the weights of '{}' are not finite", printable(layer.name))};
     if (layer.weights() < kSparseWeightsMin)
       sparse.layers.unsupported.push_back({layer.name, "it is smaller than a decoder for its weights"});
     else
@@ -90,7 +90,7 @@ Result<SparseModel> sparse_model(const Task& task) {
   }
   if (sparse.layers.found.empty())
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[compress] the model has no layer with at least {} float32 weights to prune", kSparseWeightsMin)};
+                 fmt::format("the model has no layer with at least {} float32 weights to prune", kSparseWeightsMin)};
   return sparse;
 }
 
@@ -101,7 +101,7 @@ Result<std::vector<InputStatistics>> input_statistics(const SparseModel& sparse,
   std::vector<InputStatistics> all;
   for (const Matrix& rows : patches) {
     if (!all_finite(rows.values))
-      return Error{ErrorCode::kInvalidArgument, "[compress] a layer's input is not finite on the samples"};
+      return Error{ErrorCode::kInvalidArgument, "a layer's input is not finite on the samples"};
     InputStatistics& inputs =
         all.emplace_back(InputStatistics{std::vector<double>(rows.columns), std::vector<double>(rows.columns)});
     const auto count = static_cast<double>(rows.rows);

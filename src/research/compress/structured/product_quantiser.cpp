@@ -178,7 +178,7 @@ class Quantiser {
       l.values.insert(l.values.end(), part->values.begin(), part->values.end());
     TIDELINE_CHECK_OK(factor_and_substitute(l, control_));
     Matrix z = part_of(l, {columns, l.rows}, {0, columns});
-    if (!all_finite(z.values)) return Error{ErrorCode::kInvalidArgument, "[compress] weights or activations are not finite"};
+    if (!all_finite(z.values)) return Error{ErrorCode::kInvalidArgument, "weights or activations are not finite"};
     for (std::size_t end = shape_.subspaces(); end > 0;) {
       TIDELINE_CHECK_OK(control_.check());
       const Range subspaces{end - std::min(end, panel_subspaces()), end};

@@ -141,7 +141,7 @@ class QCnn final : public Compressor {
     const auto uses_tables = [&](const Layer& layer) { return wants_tables && layer.kind != Layer::Kind::kConv; };
     if (wants_tables && std::ranges::none_of(selection.layers, uses_tables))
       return Error{ErrorCode::kInvalidArgument,
-                   "[compress] q-cnn.tables=on needs a fully connected layer, and none is quantised"};
+                   "q-cnn.tables=on needs a fully connected layer, and none is quantised"};
     Candidate candidate{.onnx = {},
                         .setting = fmt::format("dimension {}, {} bits", size.dimension, size.bits),
                         .changed_layers = selection.layers.size(),
@@ -220,10 +220,10 @@ class QCnn final : public Compressor {
 Result<std::unique_ptr<Compressor>> prepare_q_cnn(const Task& task) {
   if (task.settings.text("correction") == "off") {
     if (task.settings.number("sweeps") || task.settings.number("responses"))
-      return Error{ErrorCode::kInvalidArgument, "[compress] q-cnn.sweeps and q-cnn.responses need q-cnn.correction=on"};
+      return Error{ErrorCode::kInvalidArgument, "q-cnn.sweeps and q-cnn.responses need q-cnn.correction=on"};
   } else if (task.samples.empty()) {
     return Error{ErrorCode::kInvalidArgument,
-                 "[compress] q-cnn needs samples for its error correction: give --input or --data, or set q-cnn.correction=off"};
+                 "q-cnn needs samples for its error correction: give --input or --data, or set q-cnn.correction=off"};
   }
   return std::unique_ptr<Compressor>(std::make_unique<QCnn>(task));
 }

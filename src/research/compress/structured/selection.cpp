@@ -20,11 +20,11 @@ Result<SelectedLayers> select_layers(const Task& task, std::string_view method, 
     }
     if (!all_finite(floats_of(*find_initializer(selection.model.graph(), layer.weight))))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[compress] layer '{}' has weights that are not finite", printable(layer.name))};
+                   fmt::format("layer '{}' has weights that are not finite", printable(layer.name))};
     selection.layers.push_back(layer);
   }
   if (!selection.layers.empty()) return selection;
-  std::string message = fmt::format("[compress] {} applies to no layer of this model", method);
+  std::string message = fmt::format("{} applies to no layer of this model", method);
   if (!selection.kept.empty())
     message += fmt::format("; '{}' is kept because {}", printable(selection.kept.back().name), selection.kept.back().reason);
   return Error{ErrorCode::kUnsupported, std::move(message)};

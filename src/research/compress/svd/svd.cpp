@@ -157,7 +157,7 @@ class SvdCompressor final : public Compressor {
       return std::ranges::none_of(layers_, [&](const LowRankLayer& low) { return low.rank(bound).has_value(); });
     });
     if (!bounds_.empty()) return {};
-    return Error{ErrorCode::kUnsupported, fmt::format("[compress] no layer has smaller factors within svd.error={:g}", largest)};
+    return Error{ErrorCode::kUnsupported, fmt::format("no layer has smaller factors within svd.error={:g}", largest)};
   }
 
   const Task& task_;

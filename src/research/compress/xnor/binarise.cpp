@@ -247,7 +247,7 @@ Result<std::string> write_binary_model(const onnx::ModelProto& model, std::span<
     const bool is_trained = std::ranges::find(student.trainable, tensor.name()) != student.trainable.end();
     if (is_trained && !std::ranges::all_of(floats_of(tensor), [](float value) { return std::isfinite(value); }))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("[compress] training diverged in '{}'; lower xnor.learning-rate", printable(tensor.name()))};
+                   fmt::format("training diverged in '{}'; lower xnor.learning-rate", printable(tensor.name()))};
   }
   // Besides the float layers, the trainer updates the statistics of the model's own normalisations.
   for (onnx::TensorProto& tensor : *graph.mutable_initializer())

@@ -81,12 +81,12 @@ class XnorCompressor final : public Compressor {
     choose_layers();
     if (chosen_.empty())
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("[compress] xnor can binarise none of the {} layers; the first and last always stay in float",
+                   fmt::format("xnor can binarise none of the {} layers; the first and last always stay in float",
                                kept_.size())};
     if (const std::optional<double> count = task_.settings.number("layers")) {
       if (*count > static_cast<double>(chosen_.size()))
         return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("[compress] xnor.layers is {}, but only {} can be binarised", *count, chosen_.size())};
+                     fmt::format("xnor.layers is {}, but only {} can be binarised", *count, chosen_.size())};
       counts_ = {static_cast<std::size_t>(*count)};
     } else {
       const std::size_t levels = std::min(kLevelsMax, chosen_.size());
@@ -158,7 +158,7 @@ class XnorCompressor final : public Compressor {
       if (index_of(chosen) == std::ssize(tensors)) tensors.push_back(chosen.layer.input);
     TIDELINE_TRY(Observer observer, Observer::load(*task_.loaded.engine, model_, tensors));
     const std::vector<const Sample*> samples = spread(task_.samples, kCalibrationSamples);
-    if (samples.empty()) return Error{ErrorCode::kInvalidArgument, "[compress] xnor needs samples: give --data or --input"};
+    if (samples.empty()) return Error{ErrorCode::kInvalidArgument, "xnor needs samples: give --data or --input"};
     std::vector<std::vector<ChannelStatistics>> statistics(tensors.size());
     for (std::size_t run = 0; run < 2 * samples.size(); ++run) {
       task_.control.report({.what = "Calibrating", .done = run, .total = 2 * samples.size()});

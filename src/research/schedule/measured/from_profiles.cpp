@@ -13,7 +13,7 @@ namespace {
 constexpr double kBytesPerMb = 1e6;
 constexpr double kMsPerSecond = 1000;
 
-Error invalid(std::string message) { return {ErrorCode::kInvalidArgument, "[schedule] " + std::move(message)}; }
+Error invalid(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 Result<TaskModel> model_of(const Profile& profile) {
   if (profile.blocks.empty() || profile.cuts.size() != profile.blocks.size() + 1 || profile.cuts.front().bytes == 0)

@@ -82,7 +82,7 @@ Result<QueueingCertificate> certify_queueing(const Instance& instance, const Que
   QueueingCertificate certificate;
   TIDELINE_TRY(certificate.report, check_queueing(instance, schedule));
   if (schedule.multipliers.bandwidth.empty() && schedule.multipliers.compute.empty())
-    return Error{ErrorCode::kInvalidArgument, "[schedule] the result has no multipliers to certify; make it with --policy price"};
+    return Error{ErrorCode::kInvalidArgument, "the result has no multipliers to certify; make it with --policy price"};
   TIDELINE_CHECK_OK(check_multipliers(schedule.multipliers, instance.servers.size()));
   const double bound = bound_queueing(instance, schedule.multipliers, schedule.options);
   TIDELINE_CHECK_OK(check_stated_bound(schedule.upper_bound, bound));

@@ -11,7 +11,7 @@ namespace {
 
 constexpr double kTolerance = 1e-9;
 
-Error broken_condition(std::string message) { return {ErrorCode::kInvalidArgument, "[schedule] " + std::move(message)}; }
+Error broken_condition(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
 Status check_grant(const Instance& instance, std::size_t j, const Grant& grant) {
   const std::vector<Layer>& layers = instance.models[instance.tasks[j].model].layers;

@@ -77,10 +77,10 @@ std::string_view to_string(RequestArrivals arrivals) { return arrivals == Reques
 
 Status check(const QueueingOptions& options) {
   if (!(options.cloud_gflop_s > 0) || !std::isfinite(options.cloud_gflop_s))
-    return Error{ErrorCode::kInvalidArgument, "[schedule] the cloud needs a speed above 0 (--cloud-gflops)"};
+    return Error{ErrorCode::kInvalidArgument, "the cloud needs a speed above 0 (--cloud-gflops)"};
   if (!(options.late_share >= 1e-6 && options.late_share <= 0.5))
     return Error{ErrorCode::kInvalidArgument,
-                 "[schedule] the share of late requests must be from 0.000001 to 0.5 (--late-share)"};
+                 "the share of late requests must be from 0.000001 to 0.5 (--late-share)"};
   return {};
 }
 
@@ -128,7 +128,7 @@ Result<QueueingReduction> reduce_queueing(const Instance& instance, const Queuei
       choices += ways.size();
       if (choices > limits::kReductionChoicesMax)
         return Error{ErrorCode::kOverloaded,
-                     fmt::format("[schedule] the queueing model of this instance has over {} choices: use fewer tasks",
+                     fmt::format("the queueing model of this instance has over {} choices: use fewer tasks",
                                  limits::kReductionChoicesMax)};
       if (!ways.empty()) {
         entry->second = static_cast<std::uint32_t>(reduction.choices.size());

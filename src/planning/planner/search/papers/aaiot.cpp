@@ -118,13 +118,13 @@ class Programme {
 Result<Solution> solve_aaiot(const Problem& problem, const SolveContext& context) {
   if (problem.edges)
     return Error{ErrorCode::kUnsupported,
-                 "[plan] aaiot solves chains only, and the edges of this table are a graph: use --planner min-cut"};
+                 "aaiot solves chains only, and the edges of this table are a graph: use --planner min-cut"};
   if (!problem.is_chain())
     return Error{ErrorCode::kUnsupported,
-                 "[plan] aaiot goes along a chain of nodes, and this cluster is a graph: use --planner route"};
+                 "aaiot goes along a chain of nodes, and this cluster is a graph: use --planner route"};
   if (!problem.home_ms.empty())
     return Error{ErrorCode::kUnsupported,
-                 "[plan] aaiot returns the result to the source, but its destination is elsewhere: use --planner route"};
+                 "aaiot returns the result to the source, but its destination is elsewhere: use --planner route"};
   std::string note = "segments whose corrected time would be negative: aaiot fell back to chain-exact";
   if (is_additive(problem)) {
     Solution solution{.stats = {.considered = 2 * (problem.blocks + 1) * problem.places.size()}};

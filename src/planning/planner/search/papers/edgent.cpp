@@ -15,11 +15,11 @@ namespace tideline {
 Result<Solution> solve_edgent(const Problem& problem, const SolveContext& context) {
   if (problem.edges || !problem.may_come_back || problem.places.size() != 2)
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("[plan] edgent is for the blocks of a model on one device and one server, and requests can reach {} "
+                 fmt::format("edgent is for the blocks of a model on one device and one server, and requests can reach {} "
                              "nodes here: use --planner auto",
                              problem.nodes)};
   if (!problem.home_ms.empty())
-    return Error{ErrorCode::kUnsupported, "[plan] edgent returns the result only to the source: use --planner auto"};
+    return Error{ErrorCode::kUnsupported, "edgent returns the result only to the source: use --planner auto"};
   constexpr std::uint32_t kDevice = 0;
   constexpr std::uint32_t kServer = 1;
   const std::size_t n = problem.blocks;
@@ -40,7 +40,7 @@ Result<Solution> solve_edgent(const Problem& problem, const SolveContext& contex
   std::fill_n(solution.places.begin(), best, kServer);
   if (!context.judge(solution.places))
     return Error{ErrorCode::kInfeasible,
-                 "[plan] edgent's partition, the first blocks on the server and the others on the device, does not meet the "
+                 "edgent's partition, the first blocks on the server and the others on the device, does not meet the "
                  "limits: use --planner auto, which tries every walk"};
   return solution;
 }
