@@ -7,7 +7,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 # Files from before this commit are not linted, wherever they move.
 FIRST_LINTED = "107fa32"
 # Set with each release, after `make lint`. A commit and not a branch, because CI has a fresh clone with nothing to compare with.
-LAST_RELEASE = "0a27a75a"
+LAST_RELEASE = "f22d0f91"
 
 
 def git(*arguments: str) -> list[str]:

@@ -56,6 +56,8 @@ WITHOUT_NODES = [
     (f"plan --cluster site.yaml {PROFILES}", BOTH),
     (f"plan --cluster site.yaml {PROFILES} --pareto latency,upload", BOTH),
     (f"plan --cluster site.yaml {PROFILES} --source no-such-node", JSON),
+    (f"plan --cluster site.yaml {PROFILES} --split --plan-out split.plan.json", JSON),
+    ("config validate split.plan.json", JSON),
     (f"plan --cluster site.yaml {PROFILES} --limit latency=0.001ms", JSON),
     (f"plan {DETECTOR} --cluster site.yaml {PROFILES} --cuts resize", JSON),
     (f"plan {DETECTOR} --cluster site.yaml {PROFILES} --cuts no-such-layer", JSON),
@@ -103,6 +105,7 @@ WITHOUT_NODES = [
     ("trust show ca", JSON),
     ("status site.yaml", JSON),
     ("completion bash", ()),
+    ("--help-all", ()),
 ]
 WITH_TRAINING = [
     ("train job.yaml --out trained", BOTH),
@@ -117,6 +120,7 @@ WITH_NODES = [
     ("doctor site.yaml --no-links", JSON),
     ("tiles lenet5.onnx --cluster site.yaml --grid 2x1 -n 2 --verify", BOTH),
     (f"run {BUDGET} -n 2 --events budget.jsonl", JSON),
+    (f"run {DETECTOR} --cluster site.yaml {PROFILES} --source server -n 1", JSON),
     (f"run {DETECTOR} --cluster site.yaml {PROFILES} --adapt -n 2", JSON),
     (f"run {DETECTOR} --cluster site.yaml {PROFILES} --cuts 2 -n 1 --then detector.onnx --then-config model.yaml --then-cuts 0 "
      "--events crops.jsonl", JSON),
@@ -513,7 +517,7 @@ class Observer:
         self.route("alarms", "/forget", b'{"task": "fans"}', case="without a sensor")
         self.wait_for_route("status 200", "alarms", "/forget", b'{"task": "fans", "sensor": "east"}')
         watch.stop(signal.SIGTERM)
-        self.commands([("watch --site mill --accept fans/missing", ())])
+        self.commands([("watch --site mill --accept fans/missing", ()), ("fleet remove mill fans/missing", JSON)])
 
 
 def observe_training(binary, folder):

@@ -18,6 +18,8 @@ if(TIDELINE_CAMERAS)
   tideline_python_test(stored_node_budget_test node_budget_sample_test.py LABEL compat)
   tideline_python_test(stored_whole_site_test whole_site_sample_test.py LABEL compat)
   tideline_python_test(stored_node_filter_test node_filter_sample_test.py LABEL compat)
+  tideline_python_test(stored_server_site_test server_site_sample_test.py LABEL compat)
+  tideline_python_test(stored_node_failures_test node_failures_sample_test.py LABEL compat)
   # The classes of each script share the address that its sample was written with.
   tideline_python_test(stored_site_test site_test.py LABEL compat PROPERTIES RESOURCE_LOCK stored_site)
   tideline_python_test(stored_release_test release_test.py LABEL compat PROPERTIES RESOURCE_LOCK stored_release)

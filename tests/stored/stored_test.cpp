@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 #include <limits>
+#include <map>
 #include <tuple>
 
 #include <gmock/gmock.h>
@@ -24,6 +25,7 @@
 #include "models/model/segment.h"
 #include "node/daemon/segment_store.h"
 #include "node/streams/cameras_file.h"
+#include "node/streams/stream_store.h"
 #include "planning/choose/exit_curve.h"
 #include "planning/cluster/cluster.h"
 #include "planning/fleet/fleet.h"
@@ -483,6 +485,38 @@ TEST(StoredFleet, StateWithOwnerAndStreams) {
   EXPECT_EQ(state.streams.size(), 4U);
   for (const char* task : {"door", "yard", "porch", "views"})
     EXPECT_EQ(state.streams.count(sha256(state.owner + "\n" + task + "\ngateway").hex()), 1U) << task;
+}
+
+// 1.3.0 leaves the field for the node empty: only the text names it. Failures in a row are one result with the last error.
+TEST(StoredResults, FailuresKeepTheirCodeNodeAndText) {
+  const auto folder = TempFolder::make("stored-test");
+  ASSERT_TRUE(folder);
+  const std::string path = folder->path() + "/gateway.sqlite";
+  std::filesystem::copy(stored("node-failures-1/gateway/streams/gateway.sqlite"), path);
+  const auto store = streams::StreamStore::open(path, 1'000'000);
+  ASSERT_TRUE(store) << store.error().message;
+  using Row = std::tuple<std::uint64_t, std::uint32_t, ErrorCode, std::string, std::string>;
+  std::map<std::string, std::vector<Row>> rows;
+  for (const auto& stream : good((*store)->streams(true))) {
+    for (const auto& kept : (*store)->after({.id = stream.request.id}, 64, 1 << 20)) {
+      const wire::StreamAnswer& answer = kept->answer;
+      EXPECT_EQ(kept->payload.empty(), answer.failed > 0);
+      rows[stream.request.task].emplace_back(answer.number, answer.failed, answer.why.code, answer.why.node, answer.why.message);
+    }
+    EXPECT_EQ((*store)->figures(stream.request.id).lost, 0U);
+  }
+  const auto success = [](std::uint64_t number) { return Row(number, 0, Error().code, "", ""); };
+  for (const auto& [task, node] : std::map<std::string, std::string>{{"near", "gateway"}, {"far", "server"}}) {
+    const std::string start = "node " + node + ": [engine] running the model: indices element out of data bounds, idx=";
+    const std::string end = " must be within the inclusive range [-3,2]";
+    EXPECT_THAT(rows[task], ElementsAre(success(1), Row(2, 1, ErrorCode::kInvalidArgument, "", start + "7" + end), success(3),
+                                        Row(5, 2, ErrorCode::kInvalidArgument, "", start + "9" + end), success(6)));
+  }
+  EXPECT_THAT(rows["door"], ElementsAre(success(1), success(2), success(3),
+                                        Row(8, 5, ErrorCode::kDisconnected, "",
+                                            "[peer] node 'gateway' at 127.77.0.131:27411: node gateway: [node] the next node "
+                                            "'server' cannot be reached from here (is it running, and not behind NAT or a "
+                                            "firewall?)")));
 }
 
 TEST(StoredCameras, AddressesAndKeyFrames) {
