@@ -16,7 +16,7 @@
 #   make fuzz    every fuzz target for FUZZ_SECONDS (60) each
 #   make dev     unit, chaos, reload and serve tests with AddressSanitizer and UBSan;  make tsan  with ThreadSanitizer
 #   make no-unity  compiles each source alone, which finds a missing include
-#   make test-previous  clusters that mix this program with the previous release's
+#   make test-previous  upgrades from the previous release, with its real program
 #   make test-board  the commands of a camera site on an emulated small board; needs YOLOX_NANO and BOARD_SCENE
 #   make check-release  all of RELEASE_CHECKS; skips those that have passed on the same files and options
 #   make lint    clang-tidy, ruff, mypy and tsc over all new files; LINT_ARGS=--changed: those changed since the last release
