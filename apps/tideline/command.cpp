@@ -10,12 +10,20 @@
 
 #include "cli/overwriting.h"
 #include "cli/pages.h"
+#include "core/base/error_json.h"
 #include "core/base/error_list.h"
-#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "options/trust_option.h"
 
 namespace tideline::app {
+namespace {
+
+void print_failure(const nlohmann::json& error) {
+  const nlohmann::json json{{"ok", false}, {"code", error.at("code")}, {"message", error.at("message")}, {"error", error}};
+  fmt::print("{}\n", json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+}
+
+}  // namespace
 
 std::string_view output_name(Output output) {
   switch (output) {
@@ -27,44 +35,17 @@ std::string_view output_name(Output output) {
   return "table";
 }
 
-int exit_code_of(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::kInvalidArgument:
-    case ErrorCode::kNotFound:
-    case ErrorCode::kUnsupported:
-    case ErrorCode::kCorrupt: return kExitBadInput;
-    case ErrorCode::kOverloaded: return kExitResourceLimit;
-    case ErrorCode::kDisconnected:
-    case ErrorCode::kDeadlineExceeded: return kExitUnreachable;
-    case ErrorCode::kUnauthenticated:
-    case ErrorCode::kPermissionDenied: return kExitDenied;
-    case ErrorCode::kInfeasible: return kExitInfeasible;
-    case ErrorCode::kCancelled: return kExitInterrupted;
-    case ErrorCode::kInternal: return kExitFailure;
-  }
-  return kExitFailure;
-}
-
-nlohmann::json error_json(const Error& error) {
-  return {{"code", to_string(error.code)}, {"message", error.message}};
-}
-
 int report(const Context& context, const Error& error) {
-  // A node that has started this process to measure a model reads the reason from this line.
-  std::string lines = printable(message_to_send(error), kMessageBytesMax);
+  std::string lines = printable(error.message, kMessageBytesMax);
   for (std::size_t at = 0; (at = lines.find(ErrorList::kSeparator, at)) != std::string::npos;)
     lines.replace(at, ErrorList::kSeparator.size(), "\n    also: ");
   fmt::print(stderr, "tideline: {}\n{}", lines, where_pages_are(error.message));
-  if (context.output == Output::kJson) print_error_json(to_string(error.code), error.message);
-  return exit_code_of(error.code);
+  // A node that has started this process to measure a model reads the error from this line.
+  if (context.output == Output::kJson) print_failure(error_json(error));
+  return exit_code_of(error);
 }
 
-void print_error_json(std::string_view code, std::string_view message) {
-  const std::string shown = message;
-  // The two keys beside "error" are those of the first versions.
-  const nlohmann::json json{{"ok", false}, {"code", code}, {"message", shown}, {"error", {{"code", code}, {"message", shown}}}};
-  fmt::print("{}\n", json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
-}
+void print_usage_json(std::string_view message) { print_failure({{"code", "USAGE"}, {"message", message}}); }
 
 void on_run(CLI::App& command, Context& context, std::function<Status()> body) {
   command.callback([&command, &context, body = std::move(body)] {

@@ -15,6 +15,7 @@
 #include "cli/command_line.h"
 #include "core/base/cancel.h"
 #include "core/base/control.h"
+#include "core/base/error_kinds.h"
 #include "core/base/result.h"
 #include "core/report/table.h"
 
@@ -28,18 +29,6 @@ enum class Output { kTable, kJson, kCsv, kMarkdown };
 // As -o takes it.
 std::string_view output_name(Output output);
 
-// Exit codes; part of the interface.
-inline constexpr int kExitOk = 0;
-inline constexpr int kExitFailure = 1;
-inline constexpr int kExitUsage = 2;
-inline constexpr int kExitBadInput = 3;
-inline constexpr int kExitInfeasible = 4;
-inline constexpr int kExitUnreachable = 5;
-inline constexpr int kExitDenied = 6;
-inline constexpr int kExitResourceLimit = 7;
-inline constexpr int kExitThresholdMissed = 8;
-inline constexpr int kExitInterrupted = 130;
-
 struct Context {
   Output output = Output::kTable;
   bool quiet = false;
@@ -52,15 +41,13 @@ struct Context {
   std::shared_ptr<trust::Credentials> credentials = nullptr;
 };
 
-int exit_code_of(ErrorCode code);
 // What an error message may show of itself.
 inline constexpr std::size_t kMessageBytesMax = 4096;
-// {"code","message"}
-nlohmann::json error_json(const Error& error);
-// One sentence on standard error; with -o json also {"ok":false,"error":{"code","message"}} on standard output. Returns the exit
-// code.
+// One sentence on standard error; with -o json also the line {"ok":false,"code","message","error":error_json()} on standard
+// output. Returns the exit code.
 int report(const Context& context, const Error& error);
-void print_error_json(std::string_view code, std::string_view message);
+// That line for a wrong command line, whose code is USAGE.
+void print_usage_json(std::string_view message);
 // Sets the command's callback: runs `body` and turns its error into an exit code.
 void on_run(CLI::App& command, Context& context, std::function<Status()> body);
 // Adds -o/--output table|json to a command; with `has_table`, whose answer is one table, csv and markdown too.

@@ -61,7 +61,7 @@ int run(int argc, char** argv) {
   if (has_join_token({argv, argv + argc}))
     refusal = "other users can read a token on the command line; give --token-file the name of a file that holds it";
   if (!refusal.empty()) {
-    if (wants_json(argc, argv)) print_error_json("USAGE", refusal);
+    if (wants_json(argc, argv)) print_usage_json(refusal);
     fmt::print(stderr, "tideline: {}\n", refusal);
     return kExitUsage;
   }
@@ -74,7 +74,7 @@ int run(int argc, char** argv) {
     if (word.empty()) word = unknown_option(app.tree(), {argv + 1, argv + argc});
     if (word.empty()) word = explained_exclusion(error.what());
     word = without_secrets(std::move(word), {argv, argv + argc});
-    if (wants_json(argc, argv)) print_error_json("USAGE", word.empty() ? error.what() : word);
+    if (wants_json(argc, argv)) print_usage_json(word.empty() ? error.what() : word);
     if (word.empty())
       app.exit(error);
     else
@@ -93,6 +93,10 @@ int finished(int exit_code) {
   return exit_code == kExitOk ? kExitFailure : exit_code;
 }
 
+int fail(int argc, char** argv, const Error& error) {
+  return finished(report({.output = wants_json(argc, argv) ? Output::kJson : Output::kTable}, error));
+}
+
 }  // namespace
 }  // namespace tideline::app
 
@@ -100,15 +104,13 @@ int main(int argc, char** argv) {
   try {
     return tideline::app::finished(tideline::app::run(argc, argv));
   } catch (const std::bad_alloc&) {
-    fmt::print(stderr, "tideline: out of memory\n");
-    return tideline::app::kExitResourceLimit;
+    return tideline::app::fail(argc, argv, {tideline::ErrorCode::kOverloaded, "out of memory"});
   } catch (const std::system_error& error) {
     // Also a stream that takes no more in the middle of the output.
     const std::string failed = tideline::app::finish_output();
     fmt::print(stderr, "tideline: {}\n", failed.empty() ? error.what() : "cannot write to standard output: " + failed);
-    return tideline::app::kExitFailure;
+    return tideline::kExitFailure;
   } catch (const std::exception& error) {
-    fmt::print(stderr, "tideline: internal error: {}\n", error.what());
-    return tideline::app::kExitFailure;
+    return tideline::app::fail(argc, argv, {tideline::ErrorCode::kInternal, fmt::format("internal error: {}", error.what())});
   }
 }

@@ -59,8 +59,12 @@ nb::list texts_of(const std::vector<std::string>& texts) {
 }
 
 [[noreturn]] void raise_error(const Error& error) {
-  const nb::object exception = nb::module_::import_("tideline.errors")
-                                   .attr("_from_code")(text_of(to_string(error.code)), text_of(error.message));
+  nb::object place = nb::none();
+  if (const auto& at = error.place) place = nb::make_tuple(text_of(at->file), at->line, at->column, text_of(at->key));
+  const nb::object exception =
+      nb::module_::import_("tideline.errors")
+          .attr("_from_fields")(text_of(to_string(error.code)), text_of(error.message), text_of(to_string(error.reason)),
+                                text_of(error.node), text_of(error.fix), place);
   PyErr_SetObject(exception.type().ptr(), exception.ptr());
   throw nb::python_error();
 }

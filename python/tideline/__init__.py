@@ -9,6 +9,7 @@ from .errors import (
     DeadlineExceededError,
     DisconnectedError,
     Error,
+    FilePlace,
     InfeasibleError,
     InternalError,
     InvalidArgumentError,
@@ -27,5 +28,5 @@ __all__ = [
     "CancelledError", "Candidate", "CorruptError", "DeadlineExceededError", "DisconnectedError", "Error", "InfeasibleError",
     "InferenceSession", "InternalError", "InvalidArgumentError", "ModelMetadata", "NodeArg", "NotFoundError", "OverloadedError",
     "PermissionDeniedError", "Plan", "SessionOptions", "Stage", "Switch", "UnauthenticatedError", "UnsupportedError",
-    "Box", "Class", "Result", "__version__", "get_available_providers", "plan",
+    "Box", "Class", "FilePlace", "Result", "__version__", "get_available_providers", "plan",
 ]

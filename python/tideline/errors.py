@@ -1,11 +1,27 @@
 """One exception for each error code of the library. `code` is the `error.code` of the command's JSON output."""
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
+
+
+class FilePlace(NamedTuple):
+    """Where in a file an error is. `line` and `column` count from 1, and are 0 if unknown; `key` is like "nodes[1].tier"."""
+
+    file: str
+    line: int
+    column: int
+    key: str
 
 
 class Error(Exception):
     """The base of all of Tideline's exceptions."""
 
     code: ClassVar[str]
+    reason: str | None = None
+    """Tells apart errors with the same code, such as "other_version"."""
+    node: str | None = None
+    """The node that has refused or cannot be used."""
+    fix: str | None = None
+    """What to do about it. The message includes it."""
+    place: FilePlace | None = None
 
 
 class InvalidArgumentError(Error, ValueError):
@@ -83,5 +99,8 @@ class PermissionDeniedError(Error, PermissionError):
 _BY_CODE = {kind.code: kind for kind in Error.__subclasses__()}
 
 
-def _from_code(code: str, message: str) -> Error:
-    return _BY_CODE.get(code, InternalError)(message)
+def _from_fields(code: str, message: str, reason: str, node: str, fix: str, place: tuple[str, int, int, str] | None) -> Error:
+    error = _BY_CODE.get(code, InternalError)(message)
+    error.reason, error.node, error.fix = reason or None, node or None, fix or None
+    error.place = FilePlace(*place) if place else None
+    return error

@@ -10,6 +10,7 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -203,6 +204,27 @@ class LikeOnnxRuntime(WheelCase):
         with self.assertRaises(tideline.UnsupportedError):
             session.run(None, good, onnxruntime.RunOptions())
         self.assertEqual(len(session.run(None, good)), 2)
+
+    def test_errors_have_fields(self):
+        path = self.model(LOOKUP)
+        with self.assertRaises(tideline.NotFoundError) as raised:
+            tideline.InferenceSession("absent.onnx")
+        self.assertEqual((raised.exception.reason, raised.exception.node, raised.exception.place), (None, None, None))
+
+        cluster = self.folder / "site.yaml"
+        cluster.write_text("version: 2\nnodes:\n  - {name: edge, tier: fog, address: '127.0.0.1:1'}\n")
+        with self.assertRaises(tideline.InvalidArgumentError) as raised:
+            tideline.InferenceSession(path, cluster=cluster)
+        place = raised.exception.place
+        self.assertEqual((pathlib.Path(place.file).name, place.line, place.key), ("site.yaml", 3, "nodes[0].tier"))
+
+        with socket.socket() as closed:
+            closed.bind(("127.0.0.1", 0))
+            write_cluster(cluster, edge=f"127.0.0.1:{closed.getsockname()[1]}")
+            with self.assertRaises(tideline.DisconnectedError) as raised:
+                tideline.InferenceSession(path, cluster=cluster, profile_time=0.1)
+        self.assertEqual(raised.exception.node, "edge")
+        self.assertIn(raised.exception.fix, str(raised.exception))
 
     def test_settings_work_or_are_refused(self):
         path, cpu = self.model(LOOKUP), "CPUExecutionProvider"

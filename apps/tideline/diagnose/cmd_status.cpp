@@ -9,14 +9,15 @@
 
 #include "commands.h"
 #include "control/api/node_settings.h"
+#include "core/base/error_json.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "core/version/version.h"
 #include "net/client/link_speed.h"
 #include "net/health/survey.h"
 #include "net/trust/credentials.h"
 #include "net/trust/names.h"
-#include "net/wire/engine_slowdown.h"
-#include "net/wire/stream_list.h"
+#include "net/wire/stream_messages.h"
 #include "options/trust_option.h"
 #include "planning/choose/read_inputs.h"
 
@@ -59,15 +60,15 @@ struct StatusArguments {
   std::vector<std::string> stop_streams;
 };
 
-std::string engine_without_slowdown(const wire::NodeStatus& status) {
-  return status.engine.substr(0, status.engine.rfind(wire::kBeforeSlowdown));
+report::Table::Cell engine_cell(const wire::NodeStatus& status) {
+  return {status.slowdown > 1 ? fmt::format("{} (slowdown {})", status.engine, status.slowdown) : status.engine, status.engine};
 }
 
 nlohmann::json to_json(const wire::NodeStatus& status) {
   nlohmann::json away = nlohmann::json::array();
   for (const auto& each : status.cameras_away) away.push_back({{"camera", each.camera}, {"trouble", each.trouble}});
   return {{"version", status.version},
-          {"engine", engine_without_slowdown(status)},
+          {"engine", status.engine},
           {"threads", status.threads},
           {"workers", status.workers},
           {"uptime_ms", status.uptime_ms},
@@ -121,7 +122,11 @@ class SiteStatus {
         seen_[i].status = node.reply->status;
       else
         seen_[i].error = survey.error(cluster_, i);
-      if (node.hidden_by) seen_[i].unknown = cluster_.nodes[*node.hidden_by].name;
+      // A node that has refused this program's version is known to be up, whatever the links to it do.
+      if (!node.reply && node.direct_error && node.direct_error->reason == ErrorReason::kOtherVersion)
+        seen_[i].error = node.direct_error;
+      else if (node.hidden_by)
+        seen_[i].unknown = cluster_.nodes[*node.hidden_by].name;
       list_streams(i);
     }
   }
@@ -225,9 +230,8 @@ class SiteStatus {
     const Patience deadline(deadline_in(kNodePatience), context_.interrupted);
     const auto peer = client_.peer(i, deadline);
     if (!peer) return;
-    const auto reading = (*peer)->read_streams(wire::list_request((*peer)->knows(wire::kCapTerms)), deadline);
-    if (!reading) return;
-    seen_[i].streams = wire::listed_streams(reading->news);
+    const auto reading = (*peer)->read_streams({.wants_list = true}, deadline);
+    if (reading) seen_[i].streams = reading->news.listed;
   }
 
   void tell(std::size_t i) {
@@ -236,13 +240,15 @@ class SiteStatus {
     Error error = seen_[i].error.value_or(Error{ErrorCode::kDisconnected, "not queried"});
     // Nobody knows whether a node is down that only a node which is down could ask.
     if (!seen_[i].unknown.empty())
-      error.message = fmt::format("unknown: {} is down, and {} is not directly reachable from here", seen_[i].unknown, name);
-    nlohmann::json json = status ? to_json(*status) : nlohmann::json{{"error", error_json(error)}};
+      error = {error.code,
+               fmt::format("unknown: {} is down, and {} is not directly reachable from here", seen_[i].unknown, name)};
+    nlohmann::json json = status ? to_json(*status) : nlohmann::json{{"error", error_json(with_node(error, name))}};
     json["name"] = name;
     json["up"] = status.has_value();
     json["known"] = seen_[i].unknown.empty();
-    if (status) json["notes"] = setting_mismatches(cluster_.nodes[i], *status);
-    if (status) json["unread_streams"] = json["stream_list"] = nlohmann::json::array();
+    const std::vector<Error> mismatches = status ? setting_mismatches(cluster_.nodes[i], *status) : std::vector<Error>();
+    if (status) json["notes"] = json["unread_streams"] = json["stream_list"] = nlohmann::json::array();
+    for (const Error& mismatch : mismatches) json["notes"].push_back(mismatch.message);
     for (const wire::ListedStream& stream : seen_[i].streams) {
       nlohmann::json entry{
           {"id", short_id(stream)}, {"task", stream.task}, {"unread_s", stream.unread.count()}, {"results", stream.waiting}};
@@ -260,7 +266,7 @@ class SiteStatus {
     }
     node_table_.add({name,
                      status->draining ? "drains" : "yes",
-                     {status->engine, engine_without_slowdown(*status)},
+                     engine_cell(*status),
                      status->threads,
                      {memory_text(*status), static_cast<double>(status->memory_bytes)},
                      status->segments_loaded,
@@ -271,10 +277,8 @@ class SiteStatus {
                      printable(status->version),
                      expiry_cell(*status),
                      {fmt::format("{:.0f} %", status->load_ppm / 1e4), status->load_ppm / 1e6}});
-    if (status->version != version())
-      node_table_.add_note(
-          fmt::format("  this program is version {}; `tideline doctor` names what {} lacks, if anything", version(), name));
-    for (const std::string& note : setting_mismatches(cluster_.nodes[i], *status)) node_table_.add_note("  " + note);
+    if (status->version != version()) node_table_.add_note(fmt::format("  this program is version {}", version()));
+    for (const Error& mismatch : mismatches) node_table_.add_note("  " + mismatch.message);
     for (const auto& away : status->cameras_away)
       node_table_.add_note(fmt::format("  camera '{}' of {}: {}", away.camera, name, printable(away.trouble, kMessageBytesMax)));
     for (const wire::ListedStream& stream : seen_[i].streams) node_table_.add_note(stream_note(stream, name, is_operator(i)));
@@ -322,7 +326,7 @@ Status show(const StatusArguments& arguments, Context& context) {
   if (context.interrupted.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   site.print(arguments.links);
   // Each is told above: scripts see it by the exit code.
-  if (site.failed()) context.exit_code = exit_code_of(site.failed()->code);
+  if (site.failed()) context.exit_code = exit_code_of(*site.failed());
   return {};
 }
 

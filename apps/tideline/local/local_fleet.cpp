@@ -78,7 +78,7 @@ Status report_trial(Context& context, const LocalFleetArguments& arguments, cons
   TIDELINE_CHECK_OK(write_fleet_page(context, arguments.report, arguments.file, facts));
   if (const auto failed = nothing_in_time(facts)) {
     fmt::print(stderr, "tideline: {}\n", failed->message);
-    context.exit_code = failed->code == ErrorCode::kDeadlineExceeded ? kExitThresholdMissed : exit_code_of(failed->code);
+    context.exit_code = failed->code == ErrorCode::kDeadlineExceeded ? kExitThresholdMissed : exit_code_of(*failed);
   }
   if (!context.quiet)
     for (const std::string& line : facts.run.sinks) fmt::print(stderr, "events to {}\n", printable(line, kMessageBytesMax));

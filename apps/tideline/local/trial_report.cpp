@@ -102,9 +102,12 @@ std::optional<Error> nothing_in_time(const TrialReport& facts) {
     if (requests == 0 && task.frames && task.frames->is_away)
       return Error{ErrorCode::kDisconnected,
                    fmt::format("task '{}' had no frame to send: {}", fleet.tasks[j].name, printable(task.frames->why, 400))};
-    if (answered == 0 && task.first_failure)
-      return Error{ErrorCode::kDisconnected, fmt::format("no request succeeded; first error of '{}': {}", fleet.tasks[j].name,
-                                                         printable(task.first_failure->message, 400))};
+    if (answered == 0 && task.first_failure) {
+      Error error =
+          with_context(*task.first_failure, fmt::format("no request succeeded; first error of '{}'", fleet.tasks[j].name));
+      error.code = ErrorCode::kDisconnected;
+      return error;
+    }
   }
   // Other models let in what will be late.
   if (requests == 0 || !is_promised) return std::nullopt;

@@ -109,7 +109,7 @@ Status run_group_files(Context& context, const TogetherArguments& arguments, con
       results.run.add_failure(folder.name(number), error);
       fmt::print(stderr, "tideline: no result for {}: {}\n", printable(folder.name(number)),
                  printable(error.message, kMessageBytesMax));
-      const bool is_unanswered = exit_code_of(error.code) == kExitUnreachable;
+      const bool is_unanswered = exit_code_of(error) == kExitUnreachable;
       return is_unanswered && ++unanswered == kGroupFailuresMax ? Status(error) : Status();
     }
     unanswered = 0;
@@ -126,7 +126,7 @@ Status run_group_files(Context& context, const TogetherArguments& arguments, con
   if (!end.error) return {};
   fmt::print(stderr, "tideline: stopped after {} of {} frame sets: {}\n", results.run.count(), count,
              printable(end.error->message, kMessageBytesMax));
-  context.exit_code = exit_code_of(end.error->code);
+  context.exit_code = exit_code_of(*end.error);
   return {};
 }
 

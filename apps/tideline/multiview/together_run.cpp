@@ -59,7 +59,7 @@ void GroupRun::add_failure(const std::string& moment, const Error& error) {
 
 void GroupRun::print(Context& context, const std::vector<UnreadFile>& unread) const {
   if (!unread.empty()) context.exit_code = kExitBadInput;
-  if (first_failure_) context.exit_code = exit_code_of(first_failure_->code);
+  if (first_failure_) context.exit_code = exit_code_of(*first_failure_);
   if (is_verified_ && !is_right()) context.exit_code = kExitThresholdMissed;
   std::vector<double> latencies_ms;
   for (const One& one : last_) latencies_ms.push_back(one.latency.count());

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/api/site_profiles.h"
+#include "core/base/error_json.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -88,7 +89,7 @@ Status profile_nodes(Context& context, const ProfileNodesArguments& arguments) {
       table.add({name});
       table.add_note("  " + printable(found[i].error->message, kMessageBytesMax));
       json.push_back({{"node", name}, {"file", nullptr}, {"error", error_json(*found[i].error)}});
-      if (context.exit_code == kExitOk) context.exit_code = exit_code_of(found[i].error->code);
+      if (context.exit_code == kExitOk) context.exit_code = exit_code_of(*found[i].error);
       continue;
     }
     TIDELINE_TRY(const Profile profile, read_profile_file(found[i].file));

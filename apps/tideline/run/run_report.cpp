@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/api/advice.h"
+#include "core/base/error_json.h"
 #include "core/base/statistics.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -579,8 +580,8 @@ void print_run(const Context& context, const RunReport& report, const std::strin
 }  // namespace
 
 int exit_code_after(const RunReport& report) {
-  if (report.ended) return exit_code_of(report.ended->code);
-  if (report.last_failure) return exit_code_of(report.last_failure->code);
+  if (report.ended) return exit_code_of(*report.ended);
+  if (report.last_failure) return exit_code_of(*report.last_failure);
   if (report.verification.done && !report.verification.holds()) return kExitThresholdMissed;
   if (report.two_party && report.two_party->different > 0) return kExitThresholdMissed;
   return report.unread.empty() ? kExitOk : kExitBadInput;

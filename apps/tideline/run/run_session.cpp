@@ -210,7 +210,7 @@ Status run_task(Context& context, const RunArguments& arguments) {
     TIDELINE_CHECK_OK(run.plan());
     const Result<RunReport> report = run.measure({.nodes = run.task->cluster});
     if (report) return run.finish(*report);
-    if (!avoid_old_node(*run.task, report.error(), caller_of(context))) return report.error();
+    if (!avoid_missing_feature(*run.task, report.error(), caller_of(context))) return report.error();
   }
 }
 

@@ -94,9 +94,7 @@ Status trust_revoke(const TrustArguments& options, const Context& context) {
                        revoked.unknown_serial);
   }
   if (!options.name.empty())
-    text +=
-        "Certificates of this name that the ledger lacks, as after a restore, are revoked too; nodes before 1.0.0 need "
-        "--serial for those.\n";
+    text += "Certificates of this name that the ledger lacks, as after a restore, are revoked too.\n";
   else
     text += "After a restore from a backup, revoke the name too: the ledger may lack renewals.\n";
   print_trust_result(

@@ -139,7 +139,7 @@ Status BudgetedRun::revise(const BudgetOffer& offer) {
     auto opened = HostedTask::open(task, hosting, caller.control);
     if (opened)
       next->hosted = std::move(*opened);
-    else if (!avoid_old_node(task, opened.error(), caller))
+    else if (!avoid_missing_feature(task, opened.error(), caller))
       return opened.error();
     refused_video_ = task.refused_video;
   }

@@ -12,6 +12,7 @@
 #include "control/api/open_deployment.h"
 #include "control/api/request_model.h"
 #include "control/api/task_events.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/endpoints/sink_options.h"
@@ -74,14 +75,14 @@ Result<std::unique_ptr<HostedTask>> plan_and_host(Task& task, Hosting& hosting, 
     TIDELINE_CHECK_OK(plan_task(task, caller));
     hosting.nodes = task.cluster;
     auto hosted = HostedTask::open(task, hosting, caller.control);
-    if (hosted || !avoid_old_node(task, hosted.error(), caller)) return hosted;
+    if (hosted || !avoid_missing_feature(task, hosted.error(), caller)) return hosted;
   }
 }
 
 // Notes reach the caller only after a success, and a source that no option names may be the cause of the failure.
 Error with_source(Error error, const Task& task) {
   const auto source = static_cast<std::size_t>(task.cluster.source);
-  if (source != 0 && task.spec.source.empty())
+  if (source != 0 && task.spec.source.empty() && error.reason != ErrorReason::kOtherVersion)
     error.message += fmt::format(" (requests start at '{}'; --source chooses another node)", task.cluster.nodes[source].name);
   return error;
 }
@@ -330,6 +331,11 @@ bool Deployment::is_ready() const {
 }
 
 const std::vector<std::string>& Deployment::notes() const { return state_->notes; }
+
+bool Deployment::lacks_node_profile() const {
+  const Task& task = *state_->task;
+  return task.lacks_node_profile || (task.second && task.second->lacks_node_profile);
+}
 
 const std::vector<Tensor>& Deployment::sample() const {
   return state_->of_caller.is_all() ? state_->loaded.sample : state_->sample;

@@ -94,7 +94,7 @@ class Deployment {
     std::string left_by;             // the gate of model.yaml that has answered, such as "exit1"; empty: the whole model
     std::string exit = {};           // the early output that computed it, also when a gate repeats it; empty: the model's last
     bool is_repeated = false;        // it was computed for an earlier request
-    std::optional<Millis> age = {};  // since that request; unknown for a cache on a node of an earlier release
+    std::optional<Millis> age = {};  // since that request
     std::vector<Transfer> transfers = {};  // of the request, in the order of its route
     std::string variant = {};              // of model.yaml that computed it; empty: the full model
     bool is_shared = false;                // a shared cache has repeated another caller's result
@@ -158,6 +158,8 @@ class Deployment {
   bool is_ready() const;
   // Settings that this deployment cannot follow and why, and what it has assumed.
   const std::vector<std::string>& notes() const;
+  // Whether it was planned with this host's profile for a node that could not be asked.
+  bool lacks_node_profile() const;
   // The input that was loaded: one tensor for each of the model's (or the image file's bytes).
   const std::vector<Tensor>& sample() const;
   std::vector<Tensor> copy_of_sample() const;  // a copy of it, for a frame of its own

@@ -85,7 +85,7 @@ Result<FoundConfig> FoundConfig::for_pictures(const TaskCaller& caller, ModelArg
   auto reading = read_a_model(
       arguments.model, {.photo = photo, .shapes = given.shapes, .threads = arguments.threads, .needs_fixed_size = photo.empty()},
       caller.control.cancel);
-  if (!reading && reading.error().reason == ErrorReason::kNodeTooOld) return std::move(reading).error();
+  if (!reading && reading.error().reason == ErrorReason::kMissingFeature) return std::move(reading).error();
   if (!reading)
     return with_context(std::move(reading).error(), "image input needs a model.yaml (--config), and none could be generated");
   TIDELINE_TRY(found.folder_, TempFolder::make("tideline-model"));

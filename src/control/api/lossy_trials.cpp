@@ -22,7 +22,6 @@
 #include "models/compress/run/level_search.h"
 #include "models/compress/run/methods.h"
 #include "models/input/input_steps.h"
-#include "planning/choose/fallback_video.h"
 #include "planning/measure/bench.h"
 #include "planning/measure/nominal_times.h"
 #include "planning/plan/image_cuts.h"
@@ -45,8 +44,6 @@ std::vector<CodecLadder> codec_ladders() {
       {{"h264:qp18", "h264:qp20", "h264:qp22", "h264:qp24", "h264:qp26", "h264:qp28", "h264:qp30", "h264:qp32", "h264:qp33",
         "h264:qp34", "h264:qp35", "h264:qp36", "h264:qp37", "h264:qp38", "h264:qp40", "h264:qp42"},
        true},
-      // For a node that cannot encode those.
-      {{"h264:17", "h264:20", "h264:23", "h264:26", "h264:29", "h264:32", "h264:35"}, true},
       {{"jpeg:90", "jpeg:75", "jpeg:50", "jpeg:30"}, false},
   };
 }
@@ -406,8 +403,7 @@ class LossyTrials final : public LossyFit {
     const LossyOption* best = nullptr;
     const LossyOptions usable = with_unfitted_options(budget_, found_);
     for (const LossyOption& option : usable.options)
-      if (option.is_within_budget && is_image_codec(option.codec) && !is_unneeded_fallback(option, usable) &&
-          (best == nullptr || option.bytes < best->bytes))
+      if (option.is_within_budget && is_image_codec(option.codec) && (best == nullptr || option.bytes < best->bytes))
         best = &option;
     if (best == nullptr) return "";
     const std::string sent =
@@ -451,9 +447,8 @@ class LossyTrials final : public LossyFit {
     auto holds = try_variant(name, methods);
     if (holds || (holds.error().code != ErrorCode::kUnsupported && holds.error().code != ErrorCode::kInvalidArgument))
       return holds;
-    const std::string& why = holds.error().message;
-    // A method's own errors begin with its name.
-    found_.notes.push_back(why.starts_with(name + ": ") ? "no " + why : fmt::format("no {}: {}", name, why));
+    const Error& why = holds.error();
+    found_.notes.push_back(with_fix({why.code, fmt::format("no {}: {}", name, cause_of(why))}, why.fix).message);
     return false;
   }
 

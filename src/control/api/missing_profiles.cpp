@@ -26,12 +26,13 @@ bool would_inherit(const ProfileCache& cache) {
   return inherited && inherited->has_other_weights;
 }
 
-FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine) {
+FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine,
+                                 bool* is_incomplete) {
   const bool is_local = spec.profile_source == ProfileSource::kEmulation;
   // A service starts without a node that denies it.
   const bool needs_all = !spec.takes_requests();
   const bool may_lose = spec.choice.question.may_lose_accuracy();
-  return [caller, folder = profiles_folder(spec.cluster), is_local, needs_all, may_lose, refine](
+  return [caller, folder = profiles_folder(spec.cluster), is_local, needs_all, may_lose, refine, is_incomplete](
              const Cluster& cluster, const std::vector<std::size_t>& nodes, const PlanInputArguments& arguments,
              const LoadedModel& loaded, const Control& control) -> Result<std::vector<std::string>> {
     // A node with a named profile is asked only to confirm it. An emulated one follows that profile.
@@ -58,8 +59,12 @@ FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec,
     if (found && needs_all)
       for (const SiteProfile& each : *found)
         if (each.error && is_denial(each.error->code)) return *each.error;
+    const auto leave_out = [&](const Error& why) {
+      caller.note(printable(why.message, 800) + "; profiling this host instead");
+      if (is_incomplete != nullptr) *is_incomplete = true;
+    };
     if (!found) {
-      caller.note(fmt::format("{}; {}", printable(found.error().message, 400), kHostProfiledNote));
+      leave_out(found.error());
       return files;
     }
     note_profiles(caller, *found, folder, loaded.model.graph().name, options.may_be_short);
@@ -74,7 +79,7 @@ FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec,
       files[i] = (*found)[i].file;
       if (!(*found)[i].error) continue;
       files[i].clear();
-      caller.note(fmt::format("{}; {}", printable((*found)[i].error->message, 800), kHostProfiledNote));
+      leave_out(*(*found)[i].error);
     }
     return files;
   };
@@ -99,10 +104,10 @@ FindProfiles on_reached_nodes(FindProfiles find) {
 
 }  // namespace
 
-FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine) {
+FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine, bool* is_incomplete) {
   // Nothing can be kept beside standard input.
   if (spec.cluster.empty() || spec.cluster == "-" || spec.profile_source == ProfileSource::kThisHost) return {};
-  FindProfiles find = node_profile_finder(caller, spec, refine);
+  FindProfiles find = node_profile_finder(caller, spec, refine, is_incomplete);
   if (spec.has_own_sources || spec.profile_source == ProfileSource::kEmulation) return find;
   return on_reached_nodes(std::move(find));
 }

@@ -12,13 +12,11 @@
 
 namespace tideline {
 
-// Ends the note about a node that could not be asked.
-inline constexpr std::string_view kHostProfiledNote = "profiling this host instead";
-
-// For PlanInputArguments::find_profiles. Nodes that cannot be asked are left out, with a note.
+// For PlanInputArguments::find_profiles. Nodes that cannot be asked are left out, with a note, and set `is_incomplete`.
 // With `refine`, short profiles will do. If it returns some, it sets `refine` to a function that has the nodes start the full
 // measurement, for the next command to collect. That refers to the model which the finder was given.
-FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine = nullptr);
+FindProfiles profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine = nullptr,
+                            bool* is_incomplete = nullptr);
 
 // Whether commands have kept profiles beside this cluster file.
 bool has_kept_profiles(const std::string& cluster_file);

@@ -14,15 +14,12 @@
 #include "core/platform/files.h"
 #include "core/tensor/npy.h"
 #include "core/tensor/strings.h"
-#include "core/yaml_edit/yaml_edit.h"
 #include "models/input/picture_batch.h"
 #include "models/load/inputs.h"
-#include "models/load/measured_weights.h"
 #include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/load/signal_input.h"
 #include "models/model/data_files.h"
-#include "models/model/explicit_size.h"
 #include "models/model/model_config.h"
 #include "models/model/streamed.h"
 
@@ -60,14 +57,6 @@ void add_bytes(ModelFiles& files, FileKind kind, std::string name, std::string b
   (void)add_file(files, kind, std::move(name), source);  // reading memory cannot fail
 }
 
-std::string without_score_margin(const std::string& config, const std::vector<OutputStep>& steps) {
-  const auto boxes = std::ranges::find(steps, OutputKind::kBoxes, &OutputStep::kind);
-  if (boxes == steps.end() || config.find("score_margin") == std::string::npos) return config;
-  const std::string position = std::to_string(boxes - steps.begin());
-  const auto edited = edit_yaml(config, "model.yaml", {"output", "steps", position, "boxes", "score_margin"}, std::nullopt);
-  return edited ? *edited : config;
-}
-
 class Collecting {
  public:
   Collecting(const ModelArguments& arguments, const LoadedModel& loaded) : arguments_(arguments), loaded_(loaded) {}
@@ -89,9 +78,7 @@ class Collecting {
         TIDELINE_TRY(ModelConfig parsed, parse_model_config(config, arguments_.config));
         constants_ = std::move(parsed.constants);
       }
-      // Gates, variants, values, the hash and the margin change no block, and nodes of earlier releases refuse them.
-      config = without_score_margin(without_measured_weights(config), loaded_.chain.output_steps);
-      add(FileKind::kConfig, "", with_step_size(without_gates(without_variants(without_values(config)))));
+      add(FileKind::kConfig, "", std::move(config));
     }
     TIDELINE_CHECK_OK(sample == ProfileSample::kSynthetic ? add_synthetic_sample() : add_sample());
     TIDELINE_CHECK_OK(add_defaults(sample));

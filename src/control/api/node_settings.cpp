@@ -10,7 +10,6 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "net/client/client.h"
-#include "net/wire/engine_slowdown.h"
 #include "planning/choose/profile_file.h"
 #include "planning/cost/workers.h"
 #include "planning/profile/profile.h"
@@ -22,29 +21,26 @@ constexpr std::chrono::seconds kEngineQueryTimeout{5};
 
 }  // namespace
 
-std::vector<std::string> setting_mismatches(const Node& stated, const wire::NodeStatus& running) {
-  std::vector<std::string> notes;
+std::vector<Error> setting_mismatches(const Node& stated, const wire::NodeStatus& running) {
+  std::vector<Error> mismatches;
+  const auto add = [&](const std::string& cause, const std::string& fix) {
+    mismatches.push_back(with_fix({.code = ErrorCode::kInvalidArgument, .message = cause, .node = stated.name}, fix));
+  };
+  const auto add_option = [&](std::string_view key, const auto& has, const auto& says) {
+    add(fmt::format("node '{0}' runs with --{1} {2}, but the cluster file says {1}: {3}", stated.name, key, has, says),
+        fmt::format("start it with --{} {}, or change the file", key, says));
+  };
   if (!stated.omits_threads && std::cmp_not_equal(stated.threads, running.threads))
-    notes.push_back(
-        fmt::format("node '{0}' runs with --threads {1}, but the cluster file says threads: {2}; start it with --threads {2}, or "
-                    "change the file",
-                    stated.name, running.threads, stated.threads));
+    add_option("threads", running.threads, stated.threads);
   if (stated.workers && std::cmp_not_equal(*stated.workers, running.workers))
-    notes.push_back(
-        fmt::format("node '{0}' runs with --workers {1}, but the cluster file says workers: {2}; start it with --workers {2}, or "
-                    "change the file",
-                    stated.name, running.workers, *stated.workers));
+    add_option("workers", running.workers, *stated.workers);
   if (const std::string device = device_of_engine(running.engine); !stated.device.empty() && stated.device != device)
-    notes.push_back(
-        fmt::format("node '{0}' runs with --device {1}, but the cluster file says device: {2}; start it with --device {2}, or "
-                    "change the file",
-                    stated.name, device, stated.device));
+    add_option("device", device, stated.device);
   // Profiles are measured without it.
-  if (const auto slowdown = wire::slowdown_of_engine(running.engine); slowdown && *slowdown != stated.slowdown)
-    notes.push_back(
-        fmt::format("node '{0}' runs with --slowdown {1}, but plans assume {2}; write slowdown: {1} in the cluster file",
-                    stated.name, *slowdown, stated.slowdown));
-  return notes;
+  if (running.slowdown > 1 && running.slowdown != stated.slowdown)
+    add(fmt::format("node '{}' runs with --slowdown {}, but plans assume {}", stated.name, running.slowdown, stated.slowdown),
+        fmt::format("write slowdown: {} in the cluster file", running.slowdown));
+  return mismatches;
 }
 
 std::vector<std::string> accelerated_nodes(const Cluster& cluster, Transport& transport, const Plan* plan,

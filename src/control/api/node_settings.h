@@ -12,8 +12,8 @@
 
 namespace tideline {
 
-// One note for each setting that the file states and the node does not have.
-std::vector<std::string> setting_mismatches(const Node& stated, const wire::NodeStatus& running);
+// One error, with its fix, for each setting that the file states and the node does not have.
+std::vector<Error> setting_mismatches(const Node& stated, const wire::NodeStatus& running);
 
 // "NODE: ENGINE" for each node that computes under `plan` (null: under any plan) and reports another device than the CPU. A node
 // that does not answer is left out.

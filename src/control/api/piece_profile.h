@@ -1,5 +1,5 @@
-// Profiles of nodes that cannot hold the whole model. A node measures each distinct piece as a small model of its own, which
-// nodes of earlier releases can do too. How a piece's time divides among its blocks is measured here. Thread-safe.
+// Profiles of nodes that cannot hold the whole model. A node measures each distinct piece as a small model of its own. How a
+// piece's time divides among its blocks is measured here. Thread-safe.
 #pragma once
 
 #include <functional>

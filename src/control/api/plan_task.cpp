@@ -8,6 +8,7 @@
 #include "control/api/plan_again.h"
 #include "control/api/request_model.h"
 #include "control/api/task.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/codec/video.h"
 #include "core/platform/byte_source.h"
@@ -19,7 +20,6 @@
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/model/weight_file.h"
-#include "net/client/old_nodes.h"
 #include "planning/choose/choose_again.h"
 #include "planning/choose/lossy_options.h"
 #include "planning/choose/saved_plan.h"
@@ -126,7 +126,7 @@ Status plan_model(Task& task, const TaskCaller& caller, const PlanAnswer* profil
   Cluster planned;
   const auto choose = [&](std::function<void()>* refine) -> Status {
     PlanInputArguments inputs = spec.inputs;
-    inputs.find_profiles = profile_finder(caller, spec, refine);
+    inputs.find_profiles = profile_finder(caller, spec, refine, &task.lacks_node_profile);
     planned = task.cluster;
     // The planner asks whether the caller is on the source, and here it is, whatever the file's address.
     if (spec.profile_source == ProfileSource::kEmulation)
@@ -240,20 +240,21 @@ Result<std::string> write_sample_crop(const TempFolder& folder) {
   return path;
 }
 
-bool avoid_old_node(Task& task, const Error& refusal, const TaskCaller& caller) {
+bool avoid_missing_feature(Task& task, const Error& refusal, const TaskCaller& caller) {
   const Features given = features_of(task.spec);
   using enum Feature;
   for (const Feature manual : {kPlan, kCuts, kCodec, kSplit, kTiles, kPrivate, kExit})
     if (given.has(manual)) return false;
   const auto is_refused = [&](const std::string& codec) { return task.refused_video.learn(refusal, codec); };
   if (task.spec.choice.lossy && std::ranges::any_of(task.chosen.plan.codecs, is_refused)) {
-    caller.note(fmt::format("planning again without {}: {}", task.refused_video.name(), refusal.message));
+    caller.note("planning again without H.264: " + refusal.message);
     return true;
   }
-  const std::optional<std::size_t> node = too_old_node(refusal, task.cluster);
-  if (!node || static_cast<NodeId>(*node) == task.cluster.source || !task.spec.then.cuts.empty()) return false;
-  if (std::erase_if(task.cluster.links, [&](const Link& link) { return link.to == static_cast<NodeId>(*node); }) == 0)
-    return false;
+  const std::size_t index = node_index(task.cluster, refusal.node);
+  if (refusal.reason != ErrorReason::kMissingFeature || index == task.cluster.nodes.size()) return false;
+  const auto node = static_cast<NodeId>(index);
+  if (node == task.cluster.source || !task.spec.then.cuts.empty()) return false;
+  if (std::erase_if(task.cluster.links, [&](const Link& link) { return link.to == node; }) == 0) return false;
   caller.note("planning again without a node: " + refusal.message);
   return true;
 }

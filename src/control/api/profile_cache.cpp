@@ -166,7 +166,7 @@ bool ProfileCache::is_for_sample(const std::string& file, const Profile& profile
   };
   if (!std::ranges::all_of(profile.made_up_inputs, is_still_synthetic)) return false;
   if (file == file_of(machine_of(file), profile.is_short) || file == inherited_file_of(machine_of(file))) return true;
-  // Earlier releases wrote no size into the name.
+  // Some stored profiles have no size in their name.
   return file == prefix_ + machine_of(file) + std::string(kProfileSuffix) && profile.cuts[1].bytes == loaded_.chain.cuts[1].bytes;
 }
 

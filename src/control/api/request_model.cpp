@@ -106,10 +106,10 @@ Result<RequestModel> load_with_usual_sizes(const ModelArguments& arguments, cons
                           fmt::format("planned for {}; give a sample to plan for other sizes", sizes)};
     }
     if (loaded.error().code == ErrorCode::kCancelled) return loaded.error();
-    if (!first)
-      first = Error{loaded.error().code,
-                    fmt::format("{} (tried with {}; give a sample input that the model accepts)", loaded.error().message, sizes),
-                    loaded.error().reason};
+    if (!first) {
+      first = loaded.error();
+      first->message += fmt::format(" (tried with {}; give a sample input that the model accepts)", sizes);
+    }
     if (has_only_batches) break;
   }
   return *first;

@@ -18,10 +18,10 @@
 #include "control/api/node_settings.h"
 #include "control/api/piece_profile.h"
 #include "control/api/profile_cache.h"
-#include "control/api/regrouped_profile.h"
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/machine.h"
@@ -30,7 +30,6 @@
 #include "models/load/raw_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/model/hub_origin.h"
-#include "models/model/quantised_groups.h"
 #include "net/client/client.h"
 #include "planning/choose/inherited_profile.h"
 #include "planning/choose/measure_model.h"
@@ -202,7 +201,9 @@ class Asking {
 
   void compare_settings(std::size_t i) {
     const auto status = status_of(i);
-    std::vector<std::string> notes = status ? setting_mismatches(node(i), *status) : std::vector<std::string>();
+    std::vector<std::string> notes;
+    if (status)
+      for (const Error& mismatch : setting_mismatches(node(i), *status)) notes.push_back(mismatch.message);
     if (const Status recorded = status ? record_workers(found_[i].file, node(i), *status) : Status(status.error()); !recorded)
       notes.push_back(fmt::format("cannot update the worker count of node '{}': {}", node(i).name, recorded.error().message));
     found_[i].note = fmt::format("{}", fmt::join(notes, ". "));
@@ -258,10 +259,9 @@ class Asking {
     const std::string& kind = kinds_[i];
     std::optional<ProfileCache::Entry> cached = options_.anew ? std::nullopt : cache.find(kind);
     if (cached && !cached->is_short) return site_profile(std::move(*cached), false);
-    // Daemons of one host and one kind have the same times, but one of an earlier release lacks the range codec.
-    const bool can_copy = !has_entropy_coded_cut(loaded_.chain);
+    // Daemons of one host and one kind have the same times.
     for (const std::size_t other : host) {
-      if (!can_copy || other >= i || found_[other].error || kinds_[other] != kind || is_inherited_profile(found_[other].file) ||
+      if (other >= i || found_[other].error || kinds_[other] != kind || is_inherited_profile(found_[other].file) ||
           (cores_[other] == 0 && cores_[i] > 1))
         continue;
       if (found_[other].is_short && cached) return site_profile(std::move(*cached), false);
@@ -292,8 +292,7 @@ class Asking {
     return measure(i, cache, kShortProfileTime);
   }
 
-  Result<Peer::Measured> begin(std::size_t i, wire::MeasureModel question, Nanos time) {
-    question.wants_speeds = true;
+  Result<Peer::Measured> begin(std::size_t i, const wire::MeasureModel& question, Nanos time) {
     const Patience patience(deadline_in(time), cancel_);
     if (is_direct_[i] == 0) return client_.measure(nodes_[i], question, patience);
     TIDELINE_TRY(const auto own, client_.peer(nodes_[i], patience));
@@ -409,24 +408,12 @@ class Asking {
     auto profile = parse_profile(text, node(i).name);
     if (profile && (sample_for(i) == ProfileSample::kSynthetic || profile->model_sha256 == loaded_.model.sha256()))
       identify_with_model(*profile);
-    // Earlier releases find no cuts in a decoder.
-    if (profile && profile->blocks.size() < loaded_.chain.blocks.size() && has_many_ends(loaded_.model.graph()))
-      return measure_in_pieces(i, cache);
-    if (profile && !cache.is_of_model(*profile) && profile->model_sha256 == loaded_.model.sha256() &&
-        !QuantisedGroups(loaded_.model.graph()).empty()) {
-      auto merged = loaded_.cut_width == 1 ? regrouped_profile(*profile, loaded_.chain) : std::nullopt;
-      if (!merged)
-        return Error{ErrorCode::kUnsupported,
-                     fmt::format("node '{}' cuts the quantised model {} in other places than this version; upgrade the node",
-                                 node(i).name, loaded_.model.graph().name)};
-      *profile = std::move(*merged);
-    }
     if (!profile || !cache.is_of_model(*profile))
-      return Error{ErrorCode::kCorrupt, fmt::format("node '{}' profiled a different model than {}{}", node(i).name,
-                                                    loaded_.model.graph().name, profile ? "" : ": " + profile.error().message)};
-    // Nodes do not say it: callers of earlier releases would refuse the file.
+      return Error{ErrorCode::kCorrupt,
+                   fmt::format("node '{}' profiled a different model than {}{}", node(i).name, loaded_.model.graph().name,
+                               profile ? "" : ": " + profile.error().message),
+                   ErrorReason::kBadReply, node(i).name};
     add_reach(loaded_, *profile);
-    // Nodes of earlier releases do not mark it.
     profile->is_short = is_short;
     if (const auto cached = profile->speeds ? cache.find(kinds_[i]) : std::nullopt)
       if (const auto stored = read_profile_file(cached->file); stored && stored->speeds && !options_.anew)
@@ -462,7 +449,8 @@ class Asking {
       }
       TIDELINE_TRY(part, go_on(i, {.number = part.piece.number, .offset = text.size()}));
       if (part.piece.offset != text.size() || (part.piece.bytes > 0 && part.bytes.empty()))
-        return Error{ErrorCode::kCorrupt, fmt::format("node '{}' sent its profile out of order", node(i).name)};
+        return Error{ErrorCode::kCorrupt, fmt::format("node '{}' sent its profile out of order", node(i).name),
+                     ErrorReason::kBadReply, node(i).name};
       text.append(reinterpret_cast<const char*>(part.bytes.data()), part.bytes.size());
     }
     return text;
@@ -471,30 +459,32 @@ class Asking {
   // Of a node that cannot be asked, the newest profile that it has given; otherwise why there is none and what to do.
   Result<SiteProfile> last_known(std::size_t i, const ProfileCache& cache, const Error& why) {
     if (why.code == ErrorCode::kCancelled) return why;
-    const bool is_old = why.code == ErrorCode::kUnsupported || why.code == ErrorCode::kCorrupt;
+    const bool has_other_version = why.reason == ErrorReason::kOtherVersion;
     const bool is_denied = is_denial(why.code);
     std::optional<ProfileCache::Entry> cached = options_.anew ? std::nullopt : cache.find("");
     if (!cached && !options_.anew) cached = cache.derive("");
     if (cached) {
       SiteProfile found = site_profile(std::move(*cached), false);
-      const char* const failure = is_denied ? "denies access" : "is unreachable";
-      found.note = fmt::format("node '{}' {}: using its last profile{}", node(i).name,
-                               is_old ? "does not report its hardware" : failure, found.is_short ? ", which is a short one" : "");
+      const std::string failure = has_other_version
+                                      ? why.message
+                                      : fmt::format("node '{}' {}", node(i).name, is_denied ? "denies access" : "is unreachable");
+      found.note = fmt::format("{}: using its last profile{}", failure, found.is_short ? ", which is a short one" : "");
       return found;
     }
+    if (has_other_version) return why;
     if (is_denied) return with_context(why, fmt::format("no access to node '{}'", node(i).name));
     const std::string by_hand = fmt::format(
         "run `tideline profile {} --out FILE` on it and pass the file with --profile {}=FILE, or in a fleet with profiles: {{{}: "
         "FILE}}",
         std::filesystem::path(arguments_.model).filename().string(), node(i).name, node(i).name);
-    if (is_old)
-      return Error{ErrorCode::kUnsupported,
-                   fmt::format("node '{}' runs a release before 0.1.0, which cannot profile models remotely: update it, or {}",
-                               node(i).name, by_hand)};
-    return Error{why.code,
-                 fmt::format("there is no profile of {} for node '{}', which is unreachable: start it, or {} ({})",
-                             loaded_.model.graph().name, node(i).name, by_hand, why.message),
-                 why.reason};
+    const std::string missing = fmt::format("there is no profile of {} for node '{}'", loaded_.model.graph().name, node(i).name);
+    if (why.code == ErrorCode::kUnsupported || why.code == ErrorCode::kCorrupt)
+      return with_fix(with_context(why, missing), by_hand);
+    Error error = with_node(why, node(i).name);
+    error.cause = cause_of(why);
+    error.fix = "start it, or " + by_hand;
+    error.message = fmt::format("{}, which is unreachable: {} ({})", missing, error.fix, why.message);
+    return error;
   }
 
   const Cluster& cluster_;

@@ -32,11 +32,12 @@ struct Task {
   FoundConfig config = {};
   std::optional<TempFolder> samples = {};
   std::optional<TempFolder> lossy_files = {};
-  RefusedVideo refused_video = {};  // Set by avoid_old_node().
+  RefusedVideo refused_video = {};  // Set by avoid_missing_feature().
 
   // Set by plan_task().
   PlanAnswer chosen = {};
   std::unique_ptr<Task> second = nullptr;
+  bool lacks_node_profile = false;  // A node could not be asked, so this host's profile stands for its own.
   // If short profiles were used: has the nodes start the full measurement. That disturbs the times of a run, so call it after.
   std::function<void()> refine = {};
 };
@@ -50,7 +51,7 @@ Status plan_task(Task& task, const TaskCaller& caller);
 
 // If a node of an automatic plan has refused it for lack of a feature: rules out the plan's video, or else removes the links to
 // that node, so that plan_task() can be called again, and returns true.
-bool avoid_old_node(Task& task, const Error& refusal, const TaskCaller& caller);
+bool avoid_missing_feature(Task& task, const Error& refusal, const TaskCaller& caller);
 
 // Writes a synthetic crop to the folder, to load and profile a model with, and returns its path.
 Result<std::string> write_sample_crop(const TempFolder& folder);

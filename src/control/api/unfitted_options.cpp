@@ -8,8 +8,6 @@
 namespace tideline {
 namespace {
 
-// For a node of 1.0.0, which encodes only with a rate factor.
-constexpr const char* kCautiousRateFactor = "h264:23";
 // For each byte of the image, as measured on vtest.avi at 256 x 256, five frames a second and a quantiser of 42.
 constexpr double kVideoBytesPerByte = 0.0015, kEncodeMsPerByte = 3e-6, kDecodeMsPerByte = 2e-6;
 // Of a frame without change.
@@ -36,10 +34,8 @@ void use_steered_video(Bytes image_bytes, LossyOptions& lossy) {
   // For frames that wait for the link. They count from the steered quantiser, and the checks see their loss.
   lossy.outside = {{.codec = "h264:qp27", .is_within_budget = false}, {.codec = "h264:qp30", .is_within_budget = false}};
   video.agreement = 1;
-  for (const char* const codec : {kCautiousRateFactor, kSteeredVideo}) {
-    video.codec = codec;
-    lossy.options.insert(lossy.options.begin(), video);
-  }
+  video.codec = kSteeredVideo;
+  lossy.options.insert(lossy.options.begin(), video);
 }
 
 LossyOptions with_unfitted_options(const LossBudget& budget, LossyOptions fit) {
@@ -49,7 +45,6 @@ LossyOptions with_unfitted_options(const LossBudget& budget, LossyOptions fit) {
   fit.notes.clear();
   fit.following.clear();
   if (!budget.tries_following || !budget.returns_results) return fit;
-  // Only a node of 1.1.0 keeps to this number of frames.
   fit.following.push_back({.option = "", .frames = 1});
   for (const LossyOption& option : fit.options)
     if (option.is_within_budget) fit.following.push_back({.option = option_name(option), .frames = 1});

@@ -9,7 +9,7 @@ namespace tideline {
 
 struct LossBudget;
 
-// A node of 1.1.0 that reads the camera does not steer, and keeps this quality.
+// The quality from which the checks steer the video.
 inline constexpr const char* kSteeredVideo = "h264:qp24";
 
 // What plans assume for a frame of that video. `image_bytes`: of the resized image.

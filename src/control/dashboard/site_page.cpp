@@ -16,6 +16,7 @@
 #include "control/dashboard/patch.h"
 #include "control/dashboard/visit_routes.h"
 #include "core/base/address.h"
+#include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/platform/host.h"
 #include "core/platform/wall_time.h"
@@ -38,15 +39,7 @@ SharedText share(std::string text) { return std::make_shared<const std::string>(
 
 Response refuse(int status, std::string why) { return {.status = status, .body = text_of({{"error", std::move(why)}})}; }
 
-int status_of(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::kUnsupported:
-    case ErrorCode::kInvalidArgument: return 400;
-    case ErrorCode::kNotFound: return 404;
-    case ErrorCode::kCancelled: return 409;
-    default: return 500;
-  }
-}
+Response refuse(const Error& error) { return refuse(http_status_of(error), error.message); }
 
 class PageWatcher final : public EventWatcher {
  public:
@@ -276,7 +269,9 @@ Response SitePage::answer_known(const http::Request& request) {
   }
   if (history_) {
     auto visits = answer_visits(*history_, request);
-    if (!visits) return refuse(status_of(visits.error().code), visits.error().message);
+    // The history is damaged, and not the request.
+    if (!visits && visits.error().code == ErrorCode::kCorrupt) return refuse(500, visits.error().message);
+    if (!visits) return refuse(visits.error());
     if (*visits) return std::move(**visits);
   }
   if (const PageFile* const file = page_file(path)) return {.type = std::string(file->type), .body = std::string(file->content)};
@@ -324,12 +319,12 @@ Response SitePage::edit(const http::Request& request, std::string_view path) {
   editor.reset();  // its destructor ends the wait
   if (done.valid()) {
     const Status saved = done.get();
-    return saved ? Response{.body = "{}"} : refuse(status_of(saved.error().code), saved.error().message);
+    return saved ? Response{.body = "{}"} : refuse(saved.error());
   }
   const auto view = shown_view();
   if (!view) return refuse(503, "the fleet is starting; retry shortly");
   const auto notes = run_command(*view, path, request.body);
-  if (!notes) return refuse(status_of(notes.error().code), notes.error().message);
+  if (!notes) return refuse(notes.error());
   return {.body = text_of({{"notes", *notes}})};
 }
 
@@ -348,7 +343,7 @@ Response SitePage::what_if(const std::string& question) {
       if (!task.task.sources.empty()) tasks.push_back(task.task);
   }
   auto answer = what_if->ask(question, std::move(tasks), std::move(profiles));
-  if (!answer) return refuse(status_of(answer.error().code), answer.error().message);
+  if (!answer) return refuse(answer.error());
   return {.body = std::move(*answer)};
 }
 

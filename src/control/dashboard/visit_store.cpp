@@ -12,8 +12,7 @@
 namespace tideline::page {
 namespace {
 
-// Snapshots have a table of their own, so that a search reads none. So do boxes, which earlier releases do not know: the trigger
-// deletes them there too.
+// Snapshots have a table of their own, so that a search reads none. So do boxes, which the trigger deletes with their visit.
 constexpr sqlite::Format kVisitFormat{
     .name = "visit history",
     .application_id = 0x54646c56,  // "TdlV"
@@ -73,7 +72,7 @@ std::size_t delete_visits(SQLite::Database& db, SQLite::Statement& select, std::
   return numbers.size();
 }
 
-// Up to 1.1.0 the limits were not stored. A file that exceeds a default had a higher one, and gets one that covers its visits.
+// Some files do not store their limits. One that exceeds a default had a higher one, and gets one that covers its visits.
 GivenRetention with_inferred_limits(SQLite::Database& db, GivenRetention given, Bytes bytes) {
   const auto is_stored = [&](const char* name) {
     return db.execAndGet(fmt::format("SELECT count(*) FROM retention WHERE name = '{}'", name)).getInt() > 0;
@@ -184,7 +183,7 @@ Status VisitStore::follow_clock(const VisitRetention& retention, std::int64_t no
   std::int64_t step_ms = offset_ms - clock_offset_ms_.value_or(offset_ms);
   TIDELINE_CHECK_OK(database_->transaction([&](SQLite::Database& db) {
     if (!clock_offset_ms_) {
-      // Releases up to 1.0.0 add visits without recording the clock.
+      // A stored file may have visits whose clock was not recorded.
       SQLite::Statement gap(
           db,
           "SELECT ? - max(stored_ms, coalesce((SELECT time_ms FROM clock), stored_ms)) FROM visits ORDER BY number DESC LIMIT 1");

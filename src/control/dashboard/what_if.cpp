@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/json.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -118,22 +119,28 @@ Result<std::string> WhatIf::ask(std::string_view question, std::vector<fleet::Fl
   options.cancel = CancelToken();
   {
     const std::lock_guard lock(cancel_mutex_);
-    if (is_over_) return Error{ErrorCode::kCancelled, "the fleet has stopped"};
+    if (is_over_) return Error{ErrorCode::kCancelled, "the fleet has stopped", ErrorReason::kConflict};
     newest_.cancel();
     newest_ = options.cancel;
   }
   const std::lock_guard lock(mutex_);
-  if (options.cancel.cancelled()) return Error{ErrorCode::kCancelled, "superseded by a newer request"};
+  const Error superseded{ErrorCode::kCancelled, "superseded by a newer request", ErrorReason::kConflict};
+  if (options.cancel.cancelled()) return superseded;
+  const auto plan = [&](const fleet::Fleet& fleet) -> Result<Json> {
+    Result<Json> planned = plan_json(fleet, current, options);
+    if (!planned && planned.error().code == ErrorCode::kCancelled) return superseded;
+    return planned;
+  };
   const auto begin = std::chrono::steady_clock::now();
   fleet::Fleet changed = site_;
   changed.tasks = tasks;
   TIDELINE_CHECK_OK(change(changed, question));
-  TIDELINE_TRY(const Json then, plan_json(changed, current, options));
+  TIDELINE_TRY(const Json then, plan(changed));
   const double ms = std::chrono::duration<double, std::milli>(std::chrono::steady_clock::now() - begin).count();
   if (now_.empty() || tasks != tasks_ || profiles != newer_profiles_) {
     changed = site_;
     changed.tasks = tasks;
-    TIDELINE_TRY(const Json now, plan_json(changed, current, options));
+    TIDELINE_TRY(const Json now, plan(changed));
     now_ = now.dump(-1, ' ', false, Json::error_handler_t::replace);
     tasks_ = std::move(tasks);
     newer_profiles_ = std::move(profiles);

@@ -9,6 +9,7 @@
 #include "control/coordinator/control.h"
 #include "control/site/folder.h"
 #include "control/site/folder_edit.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
@@ -54,8 +55,8 @@ Result<ZoneRequest> read_zone_request(const std::string& text) {
   TIDELINE_TRY(const YamlNode drawn, parse_yaml(write_zones({{request.zone, request.points}}), "request"));
   if (const auto checked = read_zones(drawn); !checked) {
     // A position in that text means nothing to the person who drew.
-    const std::string& message = checked.error().message;
-    return Error{ErrorCode::kInvalidArgument, message.substr(message.find(' ') + 1)};
+    const Error& error = checked.error();
+    return with_place({error.code, cause_of(error)}, {.file = "", .key = error.place ? error.place->key : request.zone});
   }
   return request;
 }
@@ -75,7 +76,8 @@ Result<std::string> edit_zones(const std::string& text, const std::string& file,
     return Error{ErrorCode::kCancelled,
                  fmt::format("the zone '{}' was changed elsewhere: open the editor again, after `tideline fleet reload {}` if "
                              "that file was edited",
-                             request.zone, file)};
+                             request.zone, file),
+                 ErrorReason::kConflict};
   std::vector<std::string> path{"tasks", std::to_string(position), "zones"};
   if (zones.empty()) return edit_yaml(text, file, path, write_zones({{request.zone, request.points}}));
   if (zones.size() > 1 || !request.points.empty()) path.push_back(request.zone);
@@ -103,7 +105,9 @@ Result<std::string> with_zone_edit(const std::string& text, const std::string& f
 }
 
 ZoneEditor::~ZoneEditor() {
-  if (edit_) edit_->done.set_value(Error{ErrorCode::kCancelled, "the site is stopping; check the zone after its next start"});
+  if (edit_)
+    edit_->done.set_value(
+        Error{ErrorCode::kCancelled, "the site is stopping; check the zone after its next start", ErrorReason::kConflict});
 }
 
 std::future<Status> ZoneEditor::submit(std::string request) {
@@ -111,7 +115,7 @@ std::future<Status> ZoneEditor::submit(std::string request) {
   std::future<Status> result = done.get_future();
   const std::lock_guard lock(mutex_);
   if (edit_)
-    done.set_value(Error{ErrorCode::kCancelled, "another zone is being saved; retry shortly"});
+    done.set_value(Error{ErrorCode::kCancelled, "another zone is being saved; retry shortly", ErrorReason::kConflict});
   else
     edit_ = Edit{std::move(request), std::move(done)};
   return result;

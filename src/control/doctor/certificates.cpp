@@ -72,7 +72,7 @@ void check_own_certificate(Examination& examination) {
   const std::string renew = reissue(own.name, own.role, credentials->folder());
   if (const Status valid = credentials->check(); !valid) {
     examination.is_own_certificate_valid = false;
-    return examination.add_advice(Severity::kDenied, Check::kCertificate, kThisMachine, cause_of(valid.error()), renew);
+    return examination.add_error(Severity::kDenied, Check::kCertificate, kThisMachine, valid.error(), renew);
   }
   if (own.role == trust::Role::kIssuer) {
     examination.is_own_certificate_valid = false;

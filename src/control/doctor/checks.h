@@ -18,10 +18,12 @@ struct Examination {
   bool is_own_certificate_valid = true;
 
   void add(Severity severity, Check check, std::string_view subject, std::string_view message, std::string_view fix) {
-    report.findings.push_back({severity, check, std::string(subject), message, fix});
+    report.findings.push_back({severity, check, std::string(subject), std::string(message), std::string(fix)});
   }
-  // For a message of the form "cause; fix". `fix` serves where it names none.
-  void add_advice(Severity severity, Check check, std::string_view subject, std::string_view message, std::string fix);
+  // `fix` serves where the error has none.
+  void add_error(Severity severity, Check check, std::string_view subject, const Error& error, std::string_view fix = "") {
+    add(severity, check, subject, cause_of(error), error.fix.empty() ? fix : error.fix);
+  }
   const Node& from(const Link& link) const { return cluster.nodes[static_cast<std::size_t>(link.from)]; }
   const Node& to(const Link& link) const { return cluster.nodes[static_cast<std::size_t>(link.to)]; }
   std::string name_of(const Link& link) const { return from(link).name + " -> " + to(link).name; }
@@ -31,8 +33,6 @@ struct Examination {
 };
 
 inline bool is_denial(const Error& error) { return tideline::is_denial(error.code); }
-// The message without the client's hint, which a finding's fix replaces.
-std::string cause_of(const Error& error);
 // "45 s", "12 min", "3 h", "20 days"
 std::string rough_duration(std::chrono::seconds time);
 

@@ -27,15 +27,6 @@ std::string_view to_string(Check check) {
   return "unknown";
 }
 
-void Examination::add_advice(Severity severity, Check check, std::string_view subject, std::string_view message,
-                             std::string fix) {
-  const std::size_t end = message.find("; ");
-  if (end != std::string_view::npos) fix = message.substr(end + 2);
-  add(severity, check, subject, message.substr(0, end), fix);
-}
-
-std::string cause_of(const Error& error) { return error.message.substr(0, error.message.find(" (is `tideline node")); }
-
 std::string rough_duration(std::chrono::seconds time) {
   using namespace std::chrono;
   if (time < minutes(2)) return fmt::format("{} s", time.count());

@@ -42,7 +42,7 @@ struct Finding {
 inline constexpr std::string_view kThisMachine = "this machine";
 inline constexpr std::string_view kAllLinks = "all links";
 
-// What is known of a node. Empty where it did not respond, or is too old to say.
+// What is known of a node. Empty where it did not respond.
 struct NodeHealth {
   std::optional<Millis> clock_offset = {};  // positive: ahead of this machine
   std::optional<Bytes> disk_free_bytes = {};

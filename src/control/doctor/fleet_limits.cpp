@@ -45,8 +45,8 @@ void check_node_limits(const std::string& node, const NodeDemand& demand, std::v
   if (connections > (demand.streams > 0 ? 2 : 1) * limits::kNodeConnectionsMax)
     findings.push_back({Severity::kNote, Check::kSettings, node,
                         fmt::format("needs up to {} connections for {} task sources", connections, demand.sources),
-                        fmt::format("its default allows that if `ulimit -Hn` there is at least {}; otherwise, and up to release "
-                                    "1.1.0, raise `node --connections`",
+                        fmt::format("its default allows that if `ulimit -Hn` there is at least {}; otherwise raise "
+                                    "`node --connections`",
                                     kNodeFilesPerConnection * connections)});
 }
 

@@ -1,28 +1,13 @@
 // What the nodes report of themselves: release, clock, disk and settings.
 #include <algorithm>
-#include <array>
 #include <cmath>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "control/api/node_settings.h"
 #include "control/doctor/checks.h"
 #include "core/base/text.h"
 #include "core/version/version.h"
-#include "net/wire/cache_rule.h"
-#include "net/wire/code_streams.h"
-#include "net/wire/compact_frame.h"
-#include "net/wire/link_messages.h"
-#include "net/wire/piece_messages.h"
-#include "net/wire/private_messages.h"
-#include "net/wire/stored_tiles.h"
-#include "net/wire/stream_changes.h"
-#include "net/wire/stream_cursor.h"
-#include "net/wire/stream_dispatch.h"
-#include "net/wire/stream_messages.h"
-#include "net/wire/string_tensors.h"
-#include "net/wire/zone_stays.h"
 
 namespace tideline::doctor {
 namespace {
@@ -33,97 +18,17 @@ constexpr Millis kClockTolerance{2000};
 constexpr Bytes kDiskBytesMin = 100'000'000;
 constexpr Bytes kDiskBytesLow = 1'000'000'000;
 
-struct Feature {
-  std::uint64_t capability;
-  std::string_view name;
-  bool is_of_cameras = false;  // only a node that keeps streams announces it
-};
-// One capability stands for all that came with it. The newest first.
-constexpr auto kFeatures =
-    std::to_array<Feature>({{wire::kCapUrgency, "deadlines and priorities in its queue"},
-                            {wire::kCapQuietPolls, "quiet polls while idle"},
-                            {wire::kCapFetch, "fetching models from the hub"},
-                            {wire::kCapCodeStreams, "streams of a bottleneck's codes"},
-                            {wire::kCapQuantiser, "encoding the video of `max_loss`"},
-                            {wire::kCapPieces, "uploads without the weights that it holds"},
-                            {wire::kCapStreamDispatch, "spare capacity and `max_loss` for its cameras", true},
-                            {wire::kCapCompactFrames, "compact frames on slow links"},
-                            {wire::kCapGatewayMerge, "merging tiles on a gateway, and sinks of groups", true},
-                            {wire::kCapHedges, "hedging on spare capacity"},
-                            {wire::kCapSharedControl, "shared heartbeats"},
-                            {wire::kCapStrings, "string tensors"},
-                            {wire::kCapStrings, "revocations in read-only folders"},
-                            {wire::kCapResultTypes, "caches that compare magnitudes"},
-                            {wire::kCapStrings, "the `channel` of sound"},
-                            {wire::kCapTaskPrograms, "sensors, sound, state and second models on its own sources", true},
-                            {wire::kCapZoneStays, "a minimum stay in zones", true},
-                            {wire::kCapStreamEveryFrame, "`drop: none` for video files", true},
-                            {wire::kCapPrivate, "noise and private inference"},
-                            {wire::kCapSharedCaches, "shared caches"},
-                            {wire::kCapStreamVisits, "zones, series and sound", true},
-                            {wire::kCapStreamVariants, "variants on its cameras"},
-                            {wire::kCapHealth, "TLS"},
-                            {wire::kCapTerms, "fencing of coordinators"},
-                            {wire::kCapStreamFallback, "fail-over of its cameras", true},
-                            {wire::kCapStreamScale, "scaled camera frames", true},
-                            {wire::kCapWorkers, "concurrent runs"},
-                            {wire::kCapStreamSinks, "sinks", true},
-                            {wire::kCapExpiry, "motion filters and expiring caches"},
-                            {wire::kCapAsks, "multi-view groups"},
-                            {wire::kCapRecalls, "strips"},
-                            {wire::kCapCaches, "feature caches"},
-                            {wire::kCapGates, "early exits"},
-                            {wire::kCapMeasures, "remote profiling"},
-                            {wire::kCapStreams, "cameras"},
-                            {wire::kCapCodecs, "codecs"},
-                            {wire::kCapFlow, "forwarding"}});
-
-std::string missing_features(std::uint64_t capabilities) {
-  // Every release with terms has cursors too, so this node was started without streams.
-  const bool has_no_streams = (capabilities & wire::kCapTerms) != 0 && (capabilities & wire::kCapStreamCursor) == 0;
-  std::vector<std::string_view> missing;
-  for (const Feature& feature : kFeatures)
-    if ((capabilities & feature.capability) == 0 && !(feature.is_of_cameras && has_no_streams)) missing.push_back(feature.name);
-  return fmt::format("{}", fmt::join(missing, "; "));
+void check_version(Examination& examination, const Node& node, const wire::NodeStatus& status) {
+  if (status.version != version())
+    examination.add(Severity::kNote, Check::kVersion, node.name,
+                    fmt::format("runs version {}, and this program is {}", printable(status.version), version()),
+                    "upgrade the older one (docs/operate/upgrade.md)");
 }
 
-// All releases before 1.0.0 call themselves 0.1.0, so their capabilities tell them apart.
-void check_version(Examination& examination, const Node& node, const NodeReply& reply) {
-  const std::string versions = fmt::format("runs version {}, and this program is {}", printable(reply.status.version), version());
-  if (const std::string missing = missing_features(reply.capabilities.value_or(~std::uint64_t{0})); !missing.empty())
-    examination.add(Severity::kWarning, Check::kVersion, node.name, fmt::format("{}. It lacks {}", versions, missing),
-                    "upgrade it (docs/operate/upgrade.md)");
-  else if (reply.status.version != version())
-    examination.add(Severity::kNote, Check::kVersion, node.name, versions,
-                    reply.capabilities ? "upgrade the older one (docs/operate/upgrade.md)"
-                                       : "run `tideline doctor` on a machine that reaches it directly, to see what it lacks");
-}
-
-// cmake/version.cmake adds this ending.
-void check_optimised(Examination& examination, std::string_view subject, std::string_view its_version) {
-  if (its_version.ends_with(" (unoptimised)"))
-    examination.add(Severity::kNote, Check::kVersion, subject,
-                    "runs an unoptimised build, as from `make demo`. Models run at full speed, but other code is slower",
-                    "run `make build` before you measure or deploy it");
-}
-
-// Of a node whose status has no clock.
-void add_earlier_release(Examination& examination, std::size_t index) {
-  const Survey& survey = examination.report.survey;
-  const std::string& name = examination.cluster.nodes[index].name;
-  for (const std::size_t link : survey.nodes[index].route) {
-    const auto before = static_cast<std::size_t>(examination.cluster.links[link].from);
-    if (survey.nodes[before].reply->status.clock_unix_ms > 0) continue;
-    const std::string& forwarder = examination.cluster.nodes[before].name;
-    return examination.add(Severity::kNote, Check::kVersion, name,
-                           fmt::format("release, clock and disk are not checked: '{}' is too old to forward them", forwarder),
-                           fmt::format("upgrade '{}'", forwarder));
-  }
-  const std::uint64_t capabilities = survey.nodes[index].reply->capabilities.value_or(~std::uint64_t{wire::kCapHealth});
-  examination.add(
-      Severity::kWarning, Check::kVersion, name,
-      fmt::format("runs a release before 0.4.0, without {}. Its clock and disk are not checked", missing_features(capabilities)),
-      "upgrade it (docs/operate/upgrade.md)");
+void add_unoptimised(Examination& examination, std::string_view subject) {
+  examination.add(Severity::kNote, Check::kVersion, subject,
+                  "runs an unoptimised build, as from `make demo`. Models run at full speed, but other code is slower",
+                  "run `make build` before you measure or deploy it");
 }
 
 // The node read its clock at some time during the request.
@@ -167,8 +72,8 @@ void check_disk(Examination& examination, const Node& node, Bytes free) {
 }
 
 void check_settings(Examination& examination, const Node& node, const wire::NodeStatus& status) {
-  for (const std::string& mismatch : setting_mismatches(node, status))
-    examination.add_advice(Severity::kWarning, Check::kSettings, node.name, mismatch, "change the cluster file");
+  for (const Error& mismatch : setting_mismatches(node, status))
+    examination.add_error(Severity::kWarning, Check::kSettings, node.name, mismatch);
   for (const auto& away : status.cameras_away)
     examination.add(Severity::kWarning, Check::kReachability, node.name,
                     fmt::format("camera '{}' delivers no frames: {}", away.camera, away.trouble),
@@ -178,19 +83,15 @@ void check_settings(Examination& examination, const Node& node, const wire::Node
 }  // namespace
 
 void check_hosts(Examination& examination) {
-  check_optimised(examination, kThisMachine, version());
+  if (!is_optimised_build()) add_unoptimised(examination, kThisMachine);
   std::vector<ClockOffset> offsets;
   for (std::size_t i = 0; i < examination.cluster.nodes.size(); ++i) {
     const Node& node = examination.cluster.nodes[i];
     const std::optional<NodeReply>& reply = examination.report.survey.nodes[i].reply;
     if (!reply) continue;
     check_settings(examination, node, reply->status);
-    if (reply->status.clock_unix_ms == 0) {
-      add_earlier_release(examination, i);
-      continue;
-    }
-    check_version(examination, node, *reply);
-    check_optimised(examination, node.name, reply->status.version);
+    check_version(examination, node, reply->status);
+    if (!reply->status.is_optimised) add_unoptimised(examination, node.name);
     const auto clock = static_cast<std::int64_t>(reply->status.clock_unix_ms);
     offsets.push_back(
         {i, std::chrono::milliseconds(clock - reply->received_unix_ms), std::chrono::milliseconds(clock - reply->sent_unix_ms)});

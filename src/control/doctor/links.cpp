@@ -70,7 +70,7 @@ void check_links(Examination& examination) {
     if (!survey.links[i].is_tried) {
       examination.add(
           Severity::kNote, Check::kLink, name, "not checked: it cannot be probed from here",
-          fmt::format("upgrade '{}', or run this command where it is directly reachable", examination.from(link).name));
+          fmt::format("run this command where '{}' is directly reachable", examination.from(link).name));
       continue;
     }
     examination.control.report({"Measuring links", i, links.size(), name});

@@ -9,10 +9,10 @@
 namespace tideline::doctor {
 namespace {
 
-// By node: the reply over plain TCP of those that gave none over TLS. Only a status request is sent. It tells a node without TLS
+// By node: whether it has replied over plain TCP, and not over TLS. Only a status request is sent. It tells a node without TLS
 // from a dead one, which the failed handshake cannot.
-std::vector<std::optional<NodeReply>> plain_replies(const Examination& examination) {
-  std::vector<std::optional<NodeReply>> replies(examination.cluster.nodes.size());
+std::vector<bool> plain_replies(const Examination& examination) {
+  std::vector<bool> replies(examination.cluster.nodes.size(), false);
   Cluster silent;
   std::vector<std::size_t> indices;
   for (std::size_t i = 0; i < replies.size(); ++i) {
@@ -21,35 +21,29 @@ std::vector<std::optional<NodeReply>> plain_replies(const Examination& examinati
     indices.push_back(i);
   }
   if (indices.empty()) return replies;
-  Survey survey = survey_cluster(*make_node_transport(nullptr), silent, SurveyScope::kPaths, examination.control.cancel);
-  for (std::size_t i = 0; i < indices.size(); ++i) replies[indices[i]] = std::move(survey.nodes[i].reply);
+  const Survey survey = survey_cluster(*make_node_transport(nullptr), silent, SurveyScope::kPaths, examination.control.cancel);
+  for (std::size_t i = 0; i < indices.size(); ++i) replies[indices[i]] = survey.nodes[i].reply.has_value();
   return replies;
 }
 
-void add_plain_node(Examination& examination, const Node& node, const NodeReply& reply) {
-  const std::string restart = fmt::format(
-      "issue it a certificate (`tideline trust issue DIR {} --role node --out FOLDER`), and "
-      "restart it with --trust FOLDER",
-      node.name);
-  if (reply.status.clock_unix_ms == 0)
-    examination.add(Severity::kDenied, Check::kVersion, node.name, "runs a release before 0.4.0, which has no TLS",
-                    "upgrade it, " + restart);
-  else
-    examination.add(Severity::kDenied, Check::kCertificate, node.name, "runs without TLS: anyone who reaches its port can use it",
-                    restart);
+void add_plain_node(Examination& examination, const Node& node) {
+  examination.add(Severity::kDenied, Check::kCertificate, node.name, "runs without TLS: anyone who reaches its port can use it",
+                  fmt::format("issue it a certificate (`tideline trust issue DIR {} --role node --out FOLDER`), and "
+                              "restart it with --trust FOLDER",
+                              node.name));
 }
 
 void add_denial(Examination& examination, const Node& node, const Error& error) {
   if (!examination.is_own_certificate_valid)
     return examination.add(Severity::kDenied, Check::kCertificate, node.name, cause_of(error),
                            "correct the certificate of this machine first");
-  if (const std::string cause = cause_of(error); error.reason == ErrorReason::kWrongCertificate)
-    return examination.add(Severity::kDenied, Check::kCertificate, node.name, cause.substr(0, cause.find("; ")),
+  if (error.reason == ErrorReason::kWrongCertificate)
+    return examination.add(Severity::kDenied, Check::kCertificate, node.name, cause_of(error),
                            fmt::format("correct its address in the cluster file, or give it its own certificate: `tideline trust "
                                        "issue DIR {} --role node --out FOLDER`",
                                        node.name));
-  examination.add_advice(
-      Severity::kDenied, Check::kCertificate, node.name, cause_of(error),
+  examination.add_error(
+      Severity::kDenied, Check::kCertificate, node.name, error,
       examination.options.credentials
           ? fmt::format("compare `tideline trust show FOLDER` here and on '{0}': both need the same authority and "
                         "a correct clock, and its certificate needs the name '{0}' and the role node",
@@ -61,7 +55,6 @@ std::string fix_for_silent(const Node& node, const Error& error, bool has_tls) {
   switch (error.code) {
     case ErrorCode::kNotFound: return "correct its address in the cluster file, or the --name of the node at that address";
     case ErrorCode::kOverloaded: return "try again; if it persists, raise --connections on the node or `ulimit -n` here";
-    case ErrorCode::kUnsupported: return "upgrade it";
     case ErrorCode::kCorrupt: return "another program listens there: correct the port in the cluster file";
     default:
       return fmt::format(
@@ -71,12 +64,12 @@ std::string fix_for_silent(const Node& node, const Error& error, bool has_tls) {
   }
 }
 
-void check_node(Examination& examination, std::size_t index, const std::optional<NodeReply>& plain) {
+void check_node(Examination& examination, std::size_t index, bool is_plain) {
   const Cluster& cluster = examination.cluster;
   const Node& node = cluster.nodes[index];
   const SurveyedNode& seen = examination.report.survey.nodes[index];
   if (!seen.direct_error) return;
-  if (plain) return add_plain_node(examination, node, *plain);
+  if (is_plain) return add_plain_node(examination, node);
   if (seen.reply && !is_denial(*seen.direct_error))
     return examination.add(
         Severity::kNote, Check::kReachability, node.name,
@@ -84,6 +77,9 @@ void check_node(Examination& examination, std::size_t index, const std::optional
                     cause_of(*seen.direct_error)),
         "none for a split model. To read cameras, run tiles or train on it, give it an address that this machine reaches");
   const Error error = examination.report.survey.error(cluster, index);
+  for (const Error* const each : {&error, &*seen.direct_error})
+    if (each->reason == ErrorReason::kOtherVersion)
+      return examination.add_error(Severity::kUnreachable, Check::kVersion, node.name, *each);
   if (is_denial(error)) return add_denial(examination, node, error);
   if (seen.hidden_by)
     return examination.add(Severity::kUnreachable, Check::kReachability, node.name,
@@ -139,6 +135,8 @@ void check_link(Examination& examination, std::size_t index, bool is_planned) {
   if (!error || !survey.nodes[static_cast<std::size_t>(link.to)].reply) return;
   const std::string name = examination.name_of(link);
   const std::string &from = examination.from(link).name, &to = examination.to(link).name;
+  if (error->reason == ErrorReason::kOtherVersion)
+    return examination.add_error(Severity::kUnreachable, Check::kVersion, name, *error);
   if (is_denial(*error) && !leads_to_own_loopback(examination, link))
     return examination.add(Severity::kDenied, Check::kCertificate, name,
                            fmt::format("'{}' and '{}' fail to authenticate each other", from, to),

@@ -58,8 +58,9 @@ Status probe_broker(const AnswerSink& broker, bool is_source, const CancelToken&
   const auto connection = is_source ? BrokerReader::connect(settings, cancel) : answers::MqttConnection::open(settings, cancel);
   if (connection) (*connection)->disconnect();
   if (connection || broker.client_id.empty()) return connection ? Status() : connection.error();
-  return Error{connection.error().code,
-               connection.error().message + " (this check used a random id, since `client_id` would end the site's session)"};
+  Error error = connection.error();
+  error.message += " (this check used a random id, since `client_id` would end the site's session)";
+  return error;
 }
 
 Status probe_sink(const AnswerSink& sink, const CancelToken& cancel) {
@@ -150,7 +151,7 @@ void check_models(fleet::Fleet fleet, Report& report, const Control& control) {
       return {};
     };
     if (const Status loaded = load(); !loaded)
-      report.findings.push_back({Severity::kFailed, Check::kModel, "model " + model.name, cause_of(loaded.error()),
+      report.findings.push_back({Severity::kFailed, Check::kModel, "model " + model.name, loaded.error().message,
                                  "restore the file, or correct `file`, `config` or `input` of the model"});
   }
   if (const Status known = fleet::check_sink_classes(fleet); !known)
@@ -183,7 +184,7 @@ void check_running(const nlohmann::json& status, Report& report) {
   check_monthly_use(status.value("monthly", nlohmann::json()), report);
   for (const nlohmann::json& task : status.value("tasks", nlohmann::json::array())) {
     const std::string state = text_at(task, "state"), subject = "task " + text_at(task, "name");
-    const std::string why = cause_of({ErrorCode::kDisconnected, text_at(task, "why")});
+    const std::string why = text_at(task, "why");
     const nlohmann::json frames = task.value("frames", nlohmann::json());
     const auto count = [&](const char* key) { return task.value(key, std::uint64_t{0}); };
     const std::uint64_t missed = count("late") + count("dropped");
@@ -270,7 +271,7 @@ void check_addresses(const std::string& file, const Cluster& cluster, Report& re
                    (*issuer)->port)});
 }
 
-// Release 1.0.0 revoked nothing when an invitation's file was deleted, and no release does when a node leaves the cluster file.
+// A node that leaves the cluster file keeps its certificate. A stored ledger may also hold those of deleted invitations.
 void check_unused_certificates(const std::string& file, const Cluster& cluster, Report& report) {
   const auto folder = site::folder_of(file);
   if (!folder || !site::has(*folder, site::kAuthorityFolder)) return;
@@ -278,7 +279,7 @@ void check_unused_certificates(const std::string& file, const Cluster& cluster, 
   const auto names = site::names_without_invitation(*folder, cluster);
   if (!names) {
     report.findings.push_back({Severity::kNote, Check::kCertificate, root,
-                               "its certificates were not checked: " + cause_of(names.error()), "run as the site's user"});
+                               "its certificates were not checked: " + names.error().message, "run as the site's user"});
     return;
   }
   for (const std::string& name : *names)
@@ -308,7 +309,7 @@ Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fl
   ThreadPool pool(kProbesAtOnce);
   for (Probe& probe : probes) {
     const auto run = [&probe] {
-      if (const Status result = probe.run(); !result) probe.finding.message = cause_of(result.error());
+      if (const Status result = probe.run(); !result) probe.finding.message = result.error().message;
     };
     if (!pool.post(run)) run();
   }

@@ -149,7 +149,7 @@ void FleetWorker::fetch_models() {
   };
   const Json applied = applied_spec(*fleet);
   fetch(applied, true);
-  // A model that no leader has had must not hold up a rollout. A leader of an earlier release does not say which it has.
+  // A model that no leader has had must not hold up a rollout. A stored status may not say which the leader has.
   fetch(kube::value_at(*fleet, {"spec"}), applied.is_null() && kube::text_at(*fleet, {"status", "state"}) == "running");
   can_lead_ = has_all;
 }

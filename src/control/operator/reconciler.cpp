@@ -422,11 +422,7 @@ void Reconciler::bisect(Site& site, Candidates& accepted, Candidates suspects, s
     return;
   }
   const Candidate& task = *suspects.front();
-  std::string reason = applied.error().message;
-  // The loader knows only the command line's way to give a sample.
-  constexpr std::string_view kFlag = "--input FILE";
-  if (const std::size_t at = reason.find(kFlag); at != std::string::npos)
-    reason.replace(at, kFlag.size(), "the model's `files` and `input` in the Fleet, or give the Task `frames`");
+  const std::string& reason = applied.error().message;
   log(LogLevel::kWarning, fmt::format("Task '{}' is invalid: {}", task.name, printable(reason, 1024)));
   reject(task, reason);
   // A broken model would otherwise cost two reloads for each of its tasks.
@@ -459,11 +455,7 @@ Status Reconciler::apply(Site& site, Candidates tasks) {
   TIDELINE_CHECK_OK(write_file_atomic(setup_.folder + "/cluster.yaml", site.cluster.text));
   TIDELINE_CHECK_OK(write_private_file(file, text));
   Result<fleet::Fleet> parsed = fleet::load_partial_fleet(file);
-  if (!parsed) {
-    Error error = as_resource_error(parsed.error(), "", "");
-    if (error.message.starts_with(file + ": ")) error.message.erase(0, file.size() + 2);
-    return error;
-  }
+  if (!parsed) return as_resource_error(parsed.error(), "", "");
   const Status sinks_fit = fleet::check_fleet_zones(*parsed);
   const auto running = coordinator_ ? coordinator_->view() : nullptr;
   if (running) *parsed = fleet::with_node_indices_of(running->site->cluster, std::move(*parsed));

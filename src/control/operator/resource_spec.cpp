@@ -325,13 +325,11 @@ std::string fleet_file_text(const Json& settings, const std::vector<std::string>
   return text;
 }
 
-Error as_resource_error(Error error, std::string_view from, std::string_view to) {
-  // "FILE:LINE:COLUMN: PLACE: MESSAGE"
-  const std::size_t end = error.message.find(": ");
-  if (end == std::string::npos || end == 0 || error.message[end - 1] < '0' || error.message[end - 1] > '9') return error;
-  error.message.erase(0, end + 2);
-  if (error.message.starts_with(from)) error.message.replace(0, from.size(), to);
-  return error;
+Error as_resource_error(const Error& error, std::string_view from, std::string_view to) {
+  std::string key = error.place ? error.place->key : "";
+  if (!key.empty() && key.starts_with(from)) key.replace(0, from.size(), to);
+  Error shown = with_fix({error.code, cause_of(error), error.reason, error.node}, error.fix);
+  return key.empty() ? shown : with_place(std::move(shown), {.file = "", .key = std::move(key)});
 }
 
 }  // namespace tideline::fleet_operator

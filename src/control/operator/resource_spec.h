@@ -60,7 +60,7 @@ Result<std::vector<std::string>> check_model_config(std::string_view text, std::
 // The text of a fleet file whose cluster is in "cluster.yaml". Entries are JSON, one on each line.
 std::string fleet_file_text(const Json& settings, const std::vector<std::string>& models, const std::vector<std::string>& tasks);
 
-// An error of the reader of a generated file, without its line and column, and with the place `from` replaced by `to`.
-Error as_resource_error(Error error, std::string_view from, std::string_view to);
+// An error of the reader of a generated file, without that file, line and column, and with the key `from` replaced by `to`.
+Error as_resource_error(const Error& error, std::string_view from, std::string_view to);
 
 }  // namespace tideline::fleet_operator

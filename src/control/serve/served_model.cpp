@@ -6,10 +6,10 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "control/api/missing_profiles.h"
 #include "control/lifecycle/reach_nodes.h"
 #include "core/base/error_kinds.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "core/image/image.h"
 #include "core/tensor/strings.h"
@@ -29,18 +29,6 @@ namespace tideline::serve {
 namespace {
 
 Error bad_request(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
-
-int status_of(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::kInvalidArgument:
-    case ErrorCode::kUnsupported: return 400;
-    case ErrorCode::kOverloaded:
-    case ErrorCode::kDisconnected:
-    case ErrorCode::kCancelled: return 503;
-    case ErrorCode::kDeadlineExceeded: return 504;
-    default: return 500;
-  }
-}
 
 bool is_past_deadline(const TaskSpec& task, SteadyTime arrived) {
   const std::optional<double> limit_ms = task.choice.question.limits.of(Objective::kLatency);
@@ -198,8 +186,7 @@ Status ServedModel::reconcile(const RepositoryEntry& entry, const Control& contr
   const auto running = slot_.get();
   if (!loaded) return running || (before && before->message == loaded.error().message) ? Status() : loaded;
   const auto lacks_profile = [](const std::optional<Entrance>& entrance) {
-    return entrance && std::ranges::any_of(entrance->deployment.notes(),
-                                           [](const std::string& note) { return note.ends_with(kHostProfiledNote); });
+    return entrance && entrance->deployment.lacks_node_profile();
   };
   // Only once, because a node that responds may still refuse to measure.
   const bool awaits_nodes = replan_ != Replan::kDue && (lacks_profile((*running)->tensors) || lacks_profile((*running)->images));
@@ -296,7 +283,7 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
     note_run_time(std::chrono::steady_clock::now() - started, !response);
   if (response) return std::move(*response);
   const Error& error = response.error();
-  const int status = status_of(error.code);
+  const int status = http_status_of(error);
   if (status == 400) return refuse(invalid_, status, error.message);
   if (error.code == ErrorCode::kDeadlineExceeded) ++deadlines_missed_;
   failure_log_.log(LogLevel::kWarning,
@@ -370,8 +357,10 @@ Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferReque
   const Millis left = timeout - (std::chrono::steady_clock::now() - arrived);
   if (left.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "the request timed out before it could run"};
   Result<Deployment::Answer> answer = deployment.run(inputs, left, cancel);
-  // Decoders report a damaged file so.
-  if (!answer && entrance.file_input && answer.error().code == ErrorCode::kCorrupt) return bad_request(answer.error().message);
+  // The client has named nothing that the run could miss, and only a posted file can be damaged.
+  if (!answer && answer.error().code == ErrorCode::kNotFound) return with_reason(answer.error(), ErrorReason::kLostOnNode);
+  if (!answer && answer.error().code == ErrorCode::kCorrupt && !entrance.file_input)
+    return with_reason(answer.error(), ErrorReason::kBadReply);
   // It has waited for a route until its timeout. The status stays 503, because the cause is that nodes are down.
   if (!answer && answer.error().code == ErrorCode::kDisconnected && std::chrono::steady_clock::now() - arrived >= timeout)
     ++deadlines_missed_;

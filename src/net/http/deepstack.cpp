@@ -11,6 +11,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/error_kinds.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "net/http/form.h"
 #include "net/results/result_json.h"
@@ -32,15 +34,7 @@ Response reply(int status, const Json& json) {
 
 Response refuse(int status, std::string_view why) { return reply(status, {{"success", false}, {"error", why}, {"duration", 0}}); }
 
-int status_of(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::kInvalidArgument:
-    case ErrorCode::kCorrupt: return 400;
-    case ErrorCode::kOverloaded: return 503;
-    case ErrorCode::kDeadlineExceeded: return 504;
-    default: return 500;
-  }
-}
+Response refuse(const Error& error) { return refuse(http_status_of(error), error.message); }
 
 // The surest first: some recorders read no further than the first that is not sure enough.
 Json predictions_of(const std::vector<Detection>& boxes, double least, std::size_t most) {
@@ -115,9 +109,11 @@ Response reply_with_origin(const ResultOrigin& origin, Json body) {
 Response answer(const VisionTask& task, const Request& request) {
   const auto start = std::chrono::steady_clock::now();
   auto question = question_of(request);
-  if (!question) return refuse(status_of(question.error().code), question.error().message);
+  if (!question) return refuse(question.error());
   const auto seen = task.ask(std::move(question->picture));
-  if (!seen) return refuse(status_of(seen.error().code), seen.error().message);
+  // The task exists, so whatever is missing is no fault of the client.
+  if (!seen && seen.error().code == ErrorCode::kNotFound) return refuse(with_reason(seen.error(), ErrorReason::kLostOnNode));
+  if (!seen) return refuse(seen.error());
   const double seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   const double duration = std::round(seconds * 1e4) / 1e4;
   if (const auto* boxes = boxes_of(seen->result))

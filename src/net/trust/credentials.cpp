@@ -90,7 +90,8 @@ Status check_successor(const Policy& before, const Policy& after, const Paths& p
                                                  to_string(is.role), is.name, to_string(was.role), was.name));
   const Side side = is.role == Role::kIssuer ? Side::kServer : Side::kClient;
   if (was.serial != is.serial && before.verify_own(side).identity)
-    if (const Verdict verdict = after.verify_own(side); !verdict.identity) return refuse(paths.certificate, verdict.reason);
+    if (const Verdict verdict = after.verify_own(side); !verdict.identity)
+      return with_fix(refuse(paths.certificate, verdict.reason), verdict.fix);
   return {};
 }
 
@@ -132,7 +133,7 @@ Status Credentials::check() {
   for (const Side side : {Side::kClient, Side::kServer}) {
     if (side == Side::kClient ? role == Role::kIssuer : role != Role::kNode && role != Role::kIssuer) continue;
     if (const Verdict verdict = in_force->verify_own(side); !verdict.identity)
-      return Error{ErrorCode::kUnauthenticated, fmt::format("{}: {}", printable(folder_, 400), verdict.reason)};
+      return verdict.to_error(ErrorCode::kUnauthenticated, printable(folder_, 400));
   }
   return {};
 }

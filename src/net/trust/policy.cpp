@@ -69,30 +69,30 @@ int tolerate_early_clock(int is_valid, X509_STORE_CTX* check) {
   return is_valid != 0 || X509_STORE_CTX_get_error(check) == X509_V_ERR_CERT_NOT_YET_VALID ? 1 : 0;
 }
 
-// Completes "the certificate ...".
-std::string explain(X509_STORE_CTX& check, Side side, bool is_pinned) {
+// What completes "the certificate ...", and the fix.
+std::pair<std::string, std::string> explain(X509_STORE_CTX& check, Side side, bool is_pinned) {
   const int error = X509_STORE_CTX_get_error(&check);
   const X509* at = X509_STORE_CTX_get_current_cert(&check);
   const std::string_view whose = X509_STORE_CTX_get_error_depth(&check) > 0 ? "has an authority that " : "";
+  const std::string_view role = side == Side::kServer ? "server" : "client";
   switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
-      return fmt::format("{}expired on {}; renew it, or correct this host's clock", whose,
-                         format_time(to_wall_time(*X509_get0_notAfter(at))));
+      return {fmt::format("{}expired on {}", whose, format_time(to_wall_time(*X509_get0_notAfter(at)))),
+              "renew it, or correct this host's clock"};
     case X509_V_ERR_CERT_NOT_YET_VALID:
-      return fmt::format("{}is not valid before {}; correct this host's clock", whose,
-                         format_time(to_wall_time(*X509_get0_notBefore(at))));
+      return {fmt::format("{}is not valid before {}", whose, format_time(to_wall_time(*X509_get0_notBefore(at)))),
+              "correct this host's clock"};
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-      return is_pinned ? "is from another authority than the token; check the address and the token"
-                       : "is from another authority; use trust folders of one authority, with any intermediate certificates";
+      if (is_pinned) return {"is from another authority than the token", "check the address and the token"};
+      return {"is from another authority", "use trust folders of one authority, with any intermediate certificates"};
     case X509_V_ERR_INVALID_PURPOSE:
-      return fmt::format("may not be used by a TLS {0}; issue it with the usage '{0} auth'",
-                         side == Side::kServer ? "server" : "client");
-    default: return fmt::format("is invalid: {}", X509_verify_cert_error_string(error));
+      return {fmt::format("may not be used by a TLS {}", role), fmt::format("issue it with the usage '{} auth'", role)};
+    default: return {fmt::format("is invalid: {}", X509_verify_cert_error_string(error)), ""};
   }
 }
 
@@ -211,12 +211,14 @@ Verdict Policy::judge(const std::vector<Certificate>& chain, Side side, bool che
   auto identity = identity_of(*chain.front());
   ERR_pop_to_mark();
   const std::string subject = identity ? fmt::format("the certificate of '{}'", identity->name) : "the certificate";
-  if (!is_valid)
-    return {.error = X509_STORE_CTX_get_error(check.get()), .reason = subject + " " + explain(*check, side, pin_.has_value())};
+  if (!is_valid) {
+    const auto [fault, fix] = explain(*check, side, pin_.has_value());
+    return {.error = X509_STORE_CTX_get_error(check.get()), .reason = subject + " " + fault, .fix = fix};
+  }
   const STACK_OF(X509)* path = X509_STORE_CTX_get0_chain(check.get());
   for (int i = 0; i < sk_X509_num(path); ++i)
     if (files_.revoked->contains(*sk_X509_value(path, i)))
-      return {.error = X509_V_ERR_CERT_REVOKED, .reason = subject + " has been revoked; issue a new one"};
+      return {.error = X509_V_ERR_CERT_REVOKED, .reason = subject + " has been revoked", .fix = "issue a new one"};
   if (!identity) return {.error = X509_V_ERR_CERT_REJECTED, .reason = identity.error().message};
   return {.identity = std::move(*identity)};
 }

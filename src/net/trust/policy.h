@@ -21,7 +21,11 @@ enum class Side : std::uint8_t { kClient, kServer };
 struct Verdict {
   std::optional<Identity> identity = {};  // absent if the chain is rejected
   int error = 0;                          // X509_V_ERR_*, which selects the TLS alert
-  std::string reason = {};                // with the fix: "the certificate of 'edge' expired on ...; renew it"
+  std::string reason = {};                // "the certificate of 'edge' expired on ..."
+  std::string fix = {};                   // "renew it"; may be empty
+
+  // "context: reason; fix"
+  Error to_error(ErrorCode code, const std::string& context) const { return with_fix({code, context + ": " + reason}, fix); }
 };
 
 class Policy {

@@ -16,19 +16,20 @@ namespace {
 // OpenSSL does not change keys by itself.
 constexpr std::uint64_t kRecordsPerKey = std::uint64_t{1} << 16U;
 
-// Why a peer that has sent this alert rejects us; empty if the alert is not about certificates.
-std::string_view rejection_of(int alert) {
+// Why a peer that has sent this alert rejects us, and the fix; empty if the alert is not about certificates.
+std::pair<std::string_view, std::string_view> rejection_of(int alert) {
   switch (alert) {
-    case SSL_AD_CERTIFICATE_REQUIRED: return "it requires a certificate";
+    case SSL_AD_CERTIFICATE_REQUIRED: return {"it requires a certificate", ""};
     case SSL_AD_CERTIFICATE_EXPIRED:
-      return "our certificate has expired by its clock; renew the certificate, or correct that clock";
-    case SSL_AD_CERTIFICATE_REVOKED: return "our certificate has been revoked; issue a new one";
+      return {"our certificate has expired by its clock", "renew the certificate, or correct that clock"};
+    case SSL_AD_CERTIFICATE_REVOKED: return {"our certificate has been revoked", "issue a new one"};
     case SSL_AD_UNKNOWN_CA:
-    case SSL_AD_DECRYPT_ERROR: return "our certificate is from another authority; use trust folders of one authority";
-    case SSL_AD_UNSUPPORTED_CERTIFICATE: return "our certificate lacks the usage 'client auth' or 'server auth'";
+    case SSL_AD_DECRYPT_ERROR: return {"our certificate is from another authority", "use trust folders of one authority"};
+    case SSL_AD_UNSUPPORTED_CERTIFICATE: return {"our certificate lacks the usage 'client auth' or 'server auth'", ""};
     case SSL_AD_BAD_CERTIFICATE:
-    case SSL_AD_CERTIFICATE_UNKNOWN: return "our certificate is invalid, or not yet valid by its clock; its log has the reason";
-    case SSL_AD_PROTOCOL_VERSION: return "it does not support TLS 1.3";
+    case SSL_AD_CERTIFICATE_UNKNOWN:
+      return {"our certificate is invalid, or not yet valid by its clock", "its log has the reason"};
+    case SSL_AD_PROTOCOL_VERSION: return {"it does not support TLS 1.3", ""};
     default: return {};
   }
 }
@@ -158,7 +159,7 @@ Status Session::review(const std::shared_ptr<const trust::Policy>& policy) {
       policy->review(peer_.chain, side_ == trust::Side::kServer ? trust::Side::kClient : trust::Side::kServer);
   reviewed_ = policy;
   if (verdict.identity) return {};
-  failure_ = Error{ErrorCode::kDisconnected, fmt::format("closed the connection to {}: {}", address_, verdict.reason)};
+  failure_ = verdict.to_error(ErrorCode::kDisconnected, "closed the connection to " + address_);
   return *failure_;
 }
 
@@ -177,9 +178,9 @@ Error Session::explain(int kind) const {
   };
   if (kind == SSL_ERROR_ZERO_RETURN)
     return {ErrorCode::kDisconnected, fmt::format("{} closed the connection", address_)};
-  if (!peer_.verdict.reason.empty()) return rejected(peer_.verdict.reason);
-  if (const std::string_view why = rejection_of(reason - SSL_AD_REASON_OFFSET); !why.empty())
-    return {ErrorCode::kUnauthenticated, fmt::format("{} refused the connection: {}", address_, why)};
+  if (!peer_.verdict.reason.empty()) return with_fix(rejected(peer_.verdict.reason), peer_.verdict.fix);
+  if (const auto [why, fix] = rejection_of(reason - SSL_AD_REASON_OFFSET); !why.empty())
+    return with_fix({ErrorCode::kUnauthenticated, fmt::format("{} refused the connection: {}", address_, why)}, fix);
   if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) return rejected("it has sent no certificate");
   if (reason == SSL_R_UNSUPPORTED_PROTOCOL) return rejected("it does not support TLS 1.3");
   // A damaged record is a broken link, which a new connection may mend.
