@@ -41,7 +41,6 @@ std::uint64_t lost_of(const StatusJson& entry) { return entry.value("lost", std:
 void print_accounts(const StatusJson& tasks) {
   std::vector<std::pair<bool, std::string>> lines;
   for (const auto& task : tasks) {
-    if (!task.contains("account")) continue;
     const auto count = [&](const char* key) { return task["account"].value(key, std::uint64_t{0}); };
     const Millis outage(task.value("outage_ms", 0.0));
     const bool had_outage = outage >= std::chrono::seconds(1) && count("received") > 0;
@@ -65,7 +64,7 @@ void print_delivery_summary(const StatusJson& status) {
     if (lost_of(task) > 0 && tasks.size() <= kLossesShown)
       tasks.push_back(tasks.size() == kLossesShown ? "others" : task["name"].get<std::string>());
   }
-  for (const auto& sink : status.value("sinks", StatusJson::array())) {
+  for (const auto& sink : status["sinks"]) {
     events += lost_of(sink);
     failing += sink["error"].is_string() ? 1 : 0;
   }
@@ -80,7 +79,7 @@ void print_delivery_summary(const StatusJson& status) {
 }
 
 void print_monthly_use(const StatusJson& status) {
-  if (!status.contains("monthly") || !status["monthly"].is_object()) return;
+  if (!status["monthly"].is_object()) return;
   const StatusJson& month = status["monthly"];
   const auto size = [&](const char* key) { return format_bytes(month.value(key, Bytes{0})); };
   constexpr std::size_t kDateLength = 10;
@@ -94,7 +93,7 @@ void print_monthly_use(const StatusJson& status) {
 }
 
 void print_sinks(const StatusJson& status) {
-  if (!status.contains("sinks") || status["sinks"].empty()) return;
+  if (status["sinks"].empty()) return;
   std::vector<StatusJson> sinks(status["sinks"].begin(), status["sinks"].end());
   std::ranges::stable_partition(sinks, [](const auto& sink) { return sink["error"].is_string() || lost_of(sink) > 0; });
   fmt::print("\n{:<52} {:>10} {:>10} {:>10}\n", "sink", "delivered", "queued", "lost");
@@ -122,15 +121,11 @@ struct Group {
   std::vector<const StatusJson*> tasks = {};
   std::uint64_t requests = 0, late = 0, dropped = 0;
   double median_ms = 0, p99_ms = 0;  // of the worst
-  double wanted_hz = 0, guaranteed_hz = 0;
-  std::optional<double> achieved_hz = {};  // a coordinator before 1.1 does not report it
+  double wanted_hz = 0, guaranteed_hz = 0, achieved_hz = 0;
   bool runs() const { return state == "running" || state == "failing" || state == "away" || state == "ended"; }
 };
 
-std::string rate_text(std::optional<double> hz) {
-  if (!hz) return "-";
-  return *hz < 100 ? fmt::format("{:.3g}/s", *hz) : fmt::format("{:.0f}/s", *hz);
-}
+std::string rate_text(double hz) { return hz < 100 ? fmt::format("{:.3g}/s", hz) : fmt::format("{:.0f}/s", hz); }
 
 // "yard" of yard-17.
 std::string group_name(const std::string& task) {
@@ -160,8 +155,7 @@ void add_to(Group& group, const StatusJson& task) {
   const StatusJson lowered = task.value("lowered_rate_hz", StatusJson());
   group.wanted_hz += wanted_hz;
   if (group.runs()) group.guaranteed_hz += lowered.is_number() ? lowered.get<double>() : wanted_hz;
-  if (task.contains("achieved_rate_hz"))
-    group.achieved_hz = group.achieved_hz.value_or(0) + task["achieved_rate_hz"].get<double>();
+  group.achieved_hz += task["achieved_rate_hz"].get<double>();
   if (task["latency_ms"].is_null()) return;
   group.median_ms = std::max(group.median_ms, task["latency_ms"]["median"].get<double>());
   group.p99_ms = std::max(group.p99_ms, task["latency_ms"]["p99"].get<double>());
@@ -201,13 +195,11 @@ void print_groups(const std::vector<Group>& groups) {
 }
 
 bool is_quiet(const StatusJson& task) {
-  return task["state"] == "running" && task.contains("recent") && task["recent"]["requests"] == 0 && task.value("lost", 0) == 0;
+  return task["state"] == "running" && task["recent"]["requests"] == 0 && task.value("lost", 0) == 0;
 }
 
-// Older coordinators report neither recent requests nor gateways.
 bool needs_attention(const StatusJson& task) {
-  if (task["state"] != "running" || !task.contains("gateways")) return true;
-  return !is_quiet(task) && (task.contains("recent") ? task["recent"] : task)["on_time"] != true;
+  return task["state"] != "running" || (!is_quiet(task) && task["recent"]["on_time"] != true);
 }
 
 // Gateways beyond the first few share one row for each model.
@@ -237,13 +229,9 @@ void print_task_rows(const StatusJson& tasks) {
   print_by_gateway(healthy);
 }
 
-// Nodes that do not answer, since when, and how many tasks they had. Older coordinators name them and no more.
+// Nodes that do not answer, since when, and how many tasks they had.
 std::string silent_nodes(const StatusJson& status) {
   std::vector<std::string> shown;
-  if (!status.contains("silent")) {
-    for (const StatusJson& node : status["silent_nodes"]) shown.push_back(node);
-    return fmt::format("{}", fmt::join(shown, ", "));
-  }
   for (const StatusJson& node : status["silent"])
     shown.push_back(fmt::format("{} (silent for {:.0f} s{})", node["node"].get<std::string>(), node["for_s"].get<double>(),
                                 node["tasks"].empty() ? "" : fmt::format("; {} affected", tasks_text(node["tasks"].size()))));
@@ -271,7 +259,7 @@ void print_readings(const StatusJson& tasks) {
   constexpr std::size_t kShown = 10;
   std::vector<std::pair<bool, std::string>> lines;
   for (const StatusJson& task : tasks) {
-    if (!task.contains("frames") || !task["frames"].contains("readings")) continue;
+    if (!task["frames"].contains("readings")) continue;
     const StatusJson& readings = task["frames"]["readings"];
     const auto count = [&](const char* key) { return readings.value(key, std::uint64_t{0}); };
     lines.emplace_back(count("read") != count("used") + count("waiting"),
@@ -290,17 +278,17 @@ void print_stolen_tiles(const StatusJson& tasks) {
       fmt::print("{}{}\n", std::exchange(gap, ""), stealing_text(task["name"], tiles["own_tiles"], tiles["stolen_tiles"]));
 }
 
-// Settings that are not in effect. Older coordinators report none.
+// Settings that are not in effect.
 void print_status_notes(const StatusJson& tasks) {
   TaskNotes notes;
   for (const StatusJson& task : tasks) notes.add(task["name"], task.value("notes", std::vector<std::string>()));
   notes.print();
 }
 
-// The first to expire, and others whose renewal is overdue. Older coordinators report none.
+// The first to expire, and others whose renewal is overdue.
 void print_certificates(const StatusJson& status) {
   constexpr std::size_t kShown = 5;
-  const StatusJson certificates = status.value("certificates", StatusJson::array());
+  const StatusJson& certificates = status["certificates"];
   for (std::size_t n = 0; n < std::min(certificates.size(), kShown); ++n) {
     const StatusJson& each = certificates[n];
     const bool is_overdue = each["expires_soon"] == true;
@@ -346,13 +334,9 @@ void print_status(const StatusJson& status) {
   const std::size_t failing = count("failing"), away = count("away"), ended = count("ended");
   // `recent_on_time` also counts tasks that are away or have ended.
   const auto is_on_time = [](const StatusJson& task) { return task["state"] == "running" && task["recent"]["on_time"] == true; };
-  if (status.contains("recent_on_time"))
-    fmt::print("running     {}, {} of them on time in the last {} minutes (at most 1 % of their requests late or dropped)\n",
-               tasks_text(count("admitted") - failing - away - ended), std::ranges::count_if(status["tasks"], is_on_time),
-               count("recent_s") / 60);
-  else
-    fmt::print("running     {}, {} of them on time (at most 1 % of their requests late or dropped)\n",
-               tasks_text(count("admitted")), count("on_time"));
+  fmt::print("running     {}, {} of them on time in the last {} minutes (at most 1 % of their requests late or dropped)\n",
+             tasks_text(count("admitted") - failing - away - ended), std::ranges::count_if(status["tasks"], is_on_time),
+             count("recent_s") / 60);
   if (const auto quiet = std::ranges::count_if(status["tasks"], is_quiet); quiet > 0)
     fmt::print("quiet       {} of the running tasks had no request in that time\n", quiet);
   if (failing > 0) fmt::print("failing     {}: no request succeeds\n", failing);
@@ -361,9 +345,9 @@ void print_status(const StatusJson& status) {
   fmt::print("refused     {}\ndown        {}\nup          {:.0f} s (total of all runs with this state file)\n", count("refused"),
              count("down"), status["up_s"].get<double>());
   if (const std::string silent = silent_nodes(status); !silent.empty()) fmt::print("unreachable {}\n", silent);
-  for (const StatusJson& node : status.value("silent", StatusJson::array()))
-    if (node.contains("denial")) fmt::print("  {}\n", printable(node["denial"].get<std::string>(), kMessageBytesMax));
-  if (status.contains("state_error") && status["state_error"].is_string())
+  for (const StatusJson& node : status["silent"])
+    if (node.contains("error")) fmt::print("  {}\n", printable(node["error"]["message"].get<std::string>(), kMessageBytesMax));
+  if (status["state_error"].is_string())
     fmt::print("state error {}\n", printable(status["state_error"].get_ref<const std::string&>(), 400));
   if (const std::size_t profiles = status.value("short_profiles", StatusJson::array()).size(); profiles > 0)
     fmt::print("profiling   {} of the profiles are short ones; the plan will follow the full ones\n", profiles);

@@ -1,4 +1,4 @@
-// A coordinator's replies, for people. Keys that a coordinator of an earlier release does not send are left out.
+// A coordinator's replies, for people.
 #pragma once
 
 #include <string>

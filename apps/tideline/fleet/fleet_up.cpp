@@ -343,13 +343,8 @@ Result<UpJson> ask(const Context& context, const UpArguments& arguments, const f
         ErrorCode::kDisconnected,
         fmt::format("no coordinator is running for {0}: start one with `tideline fleet up {0}`", suggested_word(arguments.file))};
   if (!answer) return answer.error();
-  const auto result = fleet::parse_answer(*answer);
-  if (!result && result.error().reason == ErrorReason::kUnknownReload)
-    return Error{
-        ErrorCode::kUnsupported,
-        fmt::format("the running coordinator is too old for this: restart `tideline fleet up` ({})", result.error().message)};
-  if (!result) return result.error();
-  return UpJson::parse(*result, nullptr, false);
+  TIDELINE_TRY(const std::string result, fleet::parse_answer(*answer));
+  return UpJson::parse(result, nullptr, false);
 }
 
 Status status(Context& context, const UpArguments& arguments) {

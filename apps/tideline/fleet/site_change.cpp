@@ -9,7 +9,6 @@
 
 #include "control/coordinator/control.h"
 #include "control/watch/site_editor.h"
-#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/descriptor.h"
@@ -54,8 +53,6 @@ Result<std::vector<std::string>> commit_to_running_site(const Context& context, 
       ask_local(socket, request, limits::kControlAnswerBytesMax, deadline_in(kEditReloadTimeout), context.interrupted);
   if (!line && line.error().code == ErrorCode::kDisconnected) return Error{ErrorCode::kDisconnected, "it has stopped"};
   const auto reply = line ? fleet::parse_answer(*line) : line;
-  if (!reply && reply.error().reason == ErrorReason::kUnknownReload)
-    return Error{ErrorCode::kUnsupported, "it still runs an earlier release: restart it, and repeat the command"};
   if (!reply) return reply.error();
   const nlohmann::json changes = nlohmann::json::parse(*reply);
   std::vector<std::string> notes = changes.value("notes", std::vector<std::string>());
@@ -101,7 +98,7 @@ Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, co
     return is_running;
   }
   Error cause = notes.error();
-  if (context.interrupted.cancelled()) cause.message = "interrupted";
+  if (context.interrupted.cancelled()) cause = {cause.code, "interrupted"};
   if (!is_committed) return with_context(cause, "the site stays as it was");
   TIDELINE_CHECK_OK(site::FolderEdit::recover(edit.folder()));
   return with_context(cause, "the change is checked and saved, but the site has not confirmed that it runs it");

@@ -170,9 +170,12 @@ Result<fleet::LoadedFleet> load_when_measured(Context context, const std::string
     TIDELINE_TRY(fleet::LoadedFleet loaded, load_fleet_to_run(silent, parsed, fleet::Profiling::kToStart, profile_seconds));
     const auto lacking = std::ranges::find_if(loaded.pending, [](const auto& model) { return !model.needed_nodes.empty(); });
     if (lacking == loaded.pending.end()) return loaded;
-    const std::string& node = parsed.cluster.nodes[lacking->needed_nodes.front()].name;
-    if (std::exchange(awaited, node) != node)
-      print_note(context, fmt::format("waiting for node '{}', which is unreachable", node));
+    const std::size_t node = lacking->needed_nodes.front();
+    const auto failure = lacking->failures.find(node);
+    const std::string note = fmt::format(
+        "waiting for node '{}'{}", parsed.cluster.nodes[node].name,
+        failure == lacking->failures.end() ? ", which is unreachable" : ": " + printable(failure->second.message, kMessageBytesMax));
+    if (std::exchange(awaited, note) != note) print_note(context, note);
     if (context.interrupted.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "interrupted"};
   }
 }

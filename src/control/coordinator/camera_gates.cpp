@@ -46,12 +46,6 @@ Result<std::unique_ptr<CameraGates>> CameraGates::make(const LoadedModel& loaded
   return gates;
 }
 
-std::vector<GatedCache> CameraGates::caches(Use use) const {
-  if (use == Use::kNone) return {};
-  if (use == Use::kPrivate) return unshared(caches_);
-  return use == Use::kAll ? caches_ : exact_only(caches_);
-}
-
 Result<std::vector<HostedFilter>> CameraGates::push_filters(ClusterClient& client, const std::string& node,
                                                             const CancelToken& cancel) const {
   std::vector<HostedFilter> hosted;
@@ -68,11 +62,9 @@ Result<std::vector<HostedFilter>> CameraGates::push_filters(ClusterClient& clien
   return hosted;
 }
 
-Status CameraGates::follow(const Plan& plan, const Cluster& cluster, Use use, bool with_filters) {
-  ActiveGates active{.caches = caches(use)};
-  if (use != Use::kNone) active.exits = exits_;
-  if (use == Use::kAll || use == Use::kPrivate)
-    active.at_source.assign(positions_.begin(), positions_.end() - (with_filters ? 0 : std::ssize(filters_)));
+Status CameraGates::follow(const Plan& plan, const Cluster& cluster, bool with_filters) {
+  ActiveGates active{.exits = exits_, .caches = caches_};
+  active.at_source.assign(positions_.begin(), positions_.end() - (with_filters ? 0 : std::ssize(filters_)));
   std::ranges::sort(active.at_source);
   return tally_.follow(plan, cluster, active);
 }

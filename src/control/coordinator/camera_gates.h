@@ -2,9 +2,9 @@
 // say that they have done. Thread-safe.
 //
 //   TIDELINE_TRY(const auto gates, CameraGates::make(loaded));
-//   TIDELINE_TRY(PlanParts parts, client.push(model, chain, plan, cancel, shares, gates->exits(), gates->caches(use)));
+//   TIDELINE_TRY(PlanParts parts, client.push(model, chain, plan, cancel, shares, gates->exits(), gates->caches()));
 //   stream.gates = gates->of_pictures();
-//   TIDELINE_CHECK_OK(gates->follow(plan, cluster, use, false));
+//   TIDELINE_CHECK_OK(gates->follow(plan, cluster, false));
 //   gates->add(told, made);                                    // an answer, as the node said it and as it was read
 #pragma once
 
@@ -24,26 +24,18 @@ namespace tideline::fleet {
 
 class CameraGates {
  public:
-  // How much of them the nodes take, by their release.
-  enum class Use : std::uint8_t {
-    kAll,
-    kPrivate,  // the same without sharing caches, which a node does not know or allow
-    kExact,    // without wire::kCapExpiry: exits, and feature caches for identical features
-    kNone,
-  };
-
   // `loaded` must outlive it. kInvalidArgument for a cache at a cut that there is not.
   static Result<std::unique_ptr<CameraGates>> make(const LoadedModel& loaded, bool takes_crops = false);
 
   const std::vector<GatedExit>& exits() const { return exits_; }
-  std::vector<GatedCache> caches(Use use) const;
+  const std::vector<GatedCache>& caches() const { return caches_; }
   const std::vector<wire::PictureGate>& of_pictures() const { return of_pictures_; }
   bool has_filters() const { return !filters_.empty(); }
   // Pushes the filter models to the client's source, which has that name.
   Result<std::vector<HostedFilter>> push_filters(ClusterClient& client, const std::string& node, const CancelToken& cancel) const;
 
   // Pictures are answered by this plan from now on.
-  Status follow(const Plan& plan, const Cluster& cluster, Use use, bool with_filters);
+  Status follow(const Plan& plan, const Cluster& cluster, bool with_filters);
   // Says which stages of the plan an answer's reports are of, names its origin, and counts it.
   void add(const wire::StreamAnswer& told, InferResponse& made);
   // By position in loaded.gates.

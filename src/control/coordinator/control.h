@@ -7,7 +7,8 @@
 //   {"command": "reload", "file": "/srv/site/fleet.yaml"}
 //   {"command": "reload", "file": "/srv/site/fleet.yaml", "stage": ".edit-staged-Xw3r9a", "tasks": ["door"]}
 //
-// The answer is {"ok": true, "result": ..} or {"ok": false, "code": N, "message": ".."} with the codes of core/base/result.h.
+// The answer is {"ok": true, "protocol": 2, "result": ..} or {"ok": false, "protocol": 2, "code": N, "message": "..",
+// "error": ..}, with the codes of core/base/result.h. A request may state its "protocol" too, and is refused for another one.
 // Pure functions; thread-safe.
 #pragma once
 
@@ -43,7 +44,7 @@ std::string write_control(const ControlRequest& request);
 
 // `result`: JSON.
 std::string write_answer(const Result<std::string>& result);
-// The result as JSON, or the coordinator's error.
+// The result as JSON, or the coordinator's error. kUnsupported with kOtherVersion: a coordinator runs, but has done nothing.
 Result<std::string> parse_answer(std::string_view line);
 
 }  // namespace tideline::fleet

@@ -4,7 +4,9 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 
 namespace tideline::fleet {
@@ -56,13 +58,29 @@ TEST(Control, AnswersCarryResultsAndErrors) {
   const auto result = parse_answer(write_answer(std::string(R"({"up_s":3})")));
   ASSERT_TRUE(result);
   EXPECT_EQ(*result, R"({"up_s":3})");
-  const auto error = parse_answer(write_answer(Error{ErrorCode::kInfeasible, "no \"room\"\nat all"}));
-  ASSERT_FALSE(error);
-  EXPECT_EQ(error.error().code, ErrorCode::kInfeasible);
-  EXPECT_EQ(error.error().message, "no \"room\"\nat all");
-  for (const char* wrong : {"", "{}", "[1]", R"({"ok":1})", R"({"ok":true})", R"({"ok":false,"code":99,"message":"x"})",
-                            R"({"ok":false,"code":"x","message":"x"})", R"({"ok":false,"code":1})"})
+  const Error denial = with_place(with_fix({ErrorCode::kPermissionDenied, "no \"entry\"\nat all", ErrorReason::kNextNotAllowed, "gw1"},
+                                           "allow it"),
+                                  {"fleet.yaml", 3, 5, "tasks[0]"});
+  EXPECT_EQ(parse_answer(write_answer(denial)).error(), denial);
+  // Scripts read these.
+  const auto raw = nlohmann::json::parse(write_answer(denial));
+  EXPECT_EQ(raw.at("code"), 12);
+  EXPECT_EQ(raw.at("message"), denial.message);
+  for (const char* wrong : {"", "{}", "[1]", R"({"ok":1})", R"({"ok":true,"protocol":2})", R"({"ok":true,"protocol":"2"})",
+                            R"({"ok":false,"protocol":2,"error":{"code":"x","message":"x"}})", R"({"ok":false,"protocol":2})"})
     EXPECT_EQ(parse_answer(wrong).error().code, ErrorCode::kCorrupt) << wrong;
+}
+
+TEST(Control, AnotherProtocolIsRefusedOnBothSides) {
+  EXPECT_TRUE(parse_control(R"({"command":"status"})"));
+  EXPECT_EQ(parse_control(R"({"command":"dance","protocol":3})").error().reason, ErrorReason::kOtherVersion);
+  for (const char* reply : {R"({"ok":false,"code":1,"message":"unknown key"})", R"({"ok":true,"protocol":3,"result":{}})"}) {
+    const Error error = parse_answer(reply).error();
+    EXPECT_EQ(error.code, ErrorCode::kUnsupported);
+    EXPECT_EQ(error.reason, ErrorReason::kOtherVersion);
+    EXPECT_THAT(error.message, testing::AllOf(HasSubstr("the coordinator"), testing::EndsWith(error.fix)));
+    EXPECT_THAT(error.fix, HasSubstr("Ctrl-C"));
+  }
 }
 
 }  // namespace

@@ -102,8 +102,8 @@ TEST_F(CoordinatorTest, AFailedDeploymentShowsItsReasonAndIsRetriedByTheClock) {
   EXPECT_TRUE(becomes([&] { return door().runs() && host_->uses_cloud; }, std::chrono::seconds(1)));
 }
 
-TEST_F(CoordinatorTest, APlanAvoidsANodeThatIsTooOld) {
-  host_->refusal = received_error(ErrorCode::kUnsupported, "node gw1: node 'cloud' is too old for this configuration");
+TEST_F(CoordinatorTest, APlanAvoidsANodeThatLacksAFeature) {
+  host_->refusal = Error{ErrorCode::kUnsupported, "node cloud: this build has no video", ErrorReason::kMissingFeature, "cloud"};
   start();
   ASSERT_TRUE(becomes([&] { return door().runs(); }, std::chrono::milliseconds(100)));
   EXPECT_FALSE(host_->uses_cloud);

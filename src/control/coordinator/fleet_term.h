@@ -43,9 +43,9 @@ class FleetTerm {
   // `owner`: as StoredFleet has it. It identifies the fleet.
   explicit FleetTerm(const std::string& owner, std::optional<Leadership> leadership = {});
 
-  // Claims the fleet on that node. An error is the connection's, or superseded(). Does nothing on a node without terms.
+  // Claims the fleet on that node. An error is the connection's, or superseded(). Does nothing on a node without streams.
   Status renew(const std::string& node, Peer& peer, const Patience& patience);
-  // The claim that a request to that node carries; nothing for a node without terms. Calls renew() at the first contact.
+  // The claim that a request to that node carries; nothing for a node without streams. Calls renew() at the first contact.
   Result<std::optional<wire::FleetClaim>> claim_for(const std::string& node, Peer& peer, const Patience& patience);
   // Why this coordinator must end.
   std::optional<Error> superseded() const;

@@ -6,6 +6,8 @@
 
 #include "control/tasks/fleet_events.h"
 #include "core/platform/wall_time.h"
+#include "core/base/error_json.h"
+#include "core/base/error_kinds.h"
 
 namespace tideline::fleet {
 namespace {
@@ -217,7 +219,9 @@ std::string status_json(const FleetView& view, const std::vector<std::string>& e
     silent_nodes.push_back(node.name);
     silent.push_back(
         {{"node", node.name}, {"for_s", std::chrono::duration<double>(now - node.since).count()}, {"tasks", node.tasks}});
-    if (!node.denial.empty()) silent.back()["denial"] = node.denial;
+    if (!node.refusal) continue;
+    silent.back()["error"] = error_json(*node.refusal);
+    if (is_denial(node.refusal->code)) silent.back()["denial"] = node.refusal->message;
   }
   Json switches = Json::array();
   for (const FleetSwitch& one : view.switches) {

@@ -88,7 +88,7 @@ struct SilentNode {
   std::string name;
   SteadyTime since{};
   std::vector<std::string> tasks;  // that were there
-  std::string denial = {};         // why its certificate or ours is rejected; empty if it just does not respond
+  std::optional<Error> refusal = {};  // as NodeWatch::refusal(); nothing if it just does not respond
 };
 
 // A new plan that the controller has caused.

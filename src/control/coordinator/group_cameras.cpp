@@ -76,7 +76,7 @@ Status GroupCameras::deploy(std::size_t /*source*/, const CameraRoutes& routes, 
   stop_asking();
   // Only the node can publish to its sinks.
   if (kept_up || cancel.cancelled() || !setup_.task.node_sinks.empty()) return kept_up;
-  // An older node does not learn it; a site of which nothing answers may do so soon.
+  // A refusal lasts, but a node that is offline may soon be back.
   is_passing_ = is_offline(kept_up.error());
   log(LogLevel::kInfo,
       fmt::format("task '{}': the coordinator queries its devices directly: {}", setup_.task.name, kept_up.error().message));
@@ -116,8 +116,7 @@ Status GroupCameras::keep_up(const Plan& plan, const NodeShares& shares, const C
       static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(patience_for(task)).count());
   stream.moment_age_ms =
       static_cast<std::uint32_t>(std::chrono::duration_cast<std::chrono::milliseconds>(chosen.age_max).count());
-  TIDELINE_TRY(const auto peer, client.peer(node_, {deadline_in(limits::kForwardTimeout), cancel}));
-  TIDELINE_TRY(const std::string format, add_node_sinks(task, news_->format(), *peer, seen.nodes[node_].name, stream));
+  const std::string format = add_node_sinks(task, news_->format(), stream);
   std::vector<std::span<const std::byte>> payload;
   if (!format.empty()) payload.push_back(std::as_bytes(std::span(format)));
   news_->set_kept_by_node(true);

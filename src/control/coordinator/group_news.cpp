@@ -77,7 +77,7 @@ Status GroupNews::answered(const FrameInfo& frame, InferResponse& response, Mill
   return {};
 }
 
-void GroupNews::is_away(const Error& why) { note(true, explain_zero_features(reason_of(why))); }
+void GroupNews::is_away(const Error& why) { note(true, cause_of(explain_zero_features(why))); }
 
 void GroupNews::note(bool is_away, std::string why) {
   const std::lock_guard lock(mutex_);
@@ -97,7 +97,7 @@ void GroupNews::set_kept_by_node(bool is_kept) {
 Status GroupNews::take(std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload) {
   // Without any device there is no request that could fail.
   if (answer.failed > 0) {
-    is_away(wire::to_error(answer.why));
+    is_away(answer.why);
     return {};
   }
   Result<InferResponse> read = [&]() -> Result<InferResponse> {

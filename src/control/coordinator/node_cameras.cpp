@@ -4,7 +4,6 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "control/coordinator/cut_uploads.h"
 #include "control/coordinator/result_format.h"
@@ -19,7 +18,6 @@
 #include "models/load/signal_input.h"
 #include "models/load/variants.h"
 #include "net/client/stage_cache.h"
-#include "net/wire/stream_dispatch.h"
 #include "net/wire/string_tensors.h"
 #include "planning/choose/placement_text.h"
 #include "planning/choose/source_policy.h"
@@ -75,8 +73,20 @@ std::uint64_t interval_us_of(double rate_hz) { return static_cast<std::uint64_t>
 bool is_video_codec(const std::string& codec) { return codec == name_of(kVideo) || codec == name_of(kKeyFrames); }
 
 // Tiles and private inference have no lanes.
-bool is_dispatched_by(const Peer& node, const FleetTask& task, const CameraRoutes& routes) {
-  return routes.contract && !routes.plan.tiling && !task.parties && node.knows(wire::kCapStreamDispatch);
+bool is_dispatched(const FleetTask& task, const CameraRoutes& routes) {
+  return routes.contract && !routes.plan.tiling && !task.parties;
+}
+
+// Nothing: the source's node gets no second plan.
+std::optional<Standby> standby_for(const FleetTask& task, const CameraRoutes& routes) {
+  std::optional<Standby> standby = routes.standby;
+  if (!standby || !is_dispatched(task, routes)) return std::nullopt;
+  const bool is_local = standby->plan.route.size() < routes.plan.route.size();
+  if (is_local) std::ranges::replace_if(standby->plan.codecs, is_video_codec, std::string("raw"));
+  // A camera's video cannot be divided between two routes.
+  if (std::ranges::any_of(routes.plan.codecs, is_video_codec) || std::ranges::any_of(standby->plan.codecs, is_video_codec))
+    return std::nullopt;
+  return standby;
 }
 
 HostedDispatch hosted_dispatch(const CameraRoutes& routes, double wanted_hz) {
@@ -88,11 +98,8 @@ HostedDispatch hosted_dispatch(const CameraRoutes& routes, double wanted_hz) {
 }
 
 // Gives the node the original model, with which it checks results.
-Result<HostedBudget> push_budget(const LossCheck& check, const LoadedModel& loaded, const std::string& node, const Peer& peer,
+Result<HostedBudget> push_budget(const LossCheck& check, const LoadedModel& loaded, const std::string& node,
                                  ClusterClient& client, const CancelToken& cancel) {
-  if (!peer.knows(wire::kCapStreamDispatch))
-    return node_too_old(node, "to check its camera for `max_loss`: update it, or give the camera's address under `frames`",
-                        ErrorCode::kInvalidArgument);
   Plan whole = whole_on(loaded.chain, node);
   whole.has_weak_boxes = check.needs_weak_boxes();
   TIDELINE_TRY(const PlanParts exact, client.push(loaded.model, loaded.chain, whole, cancel));
@@ -127,12 +134,8 @@ class NodeCameras::Source final : public SiteStreams::Listener {
             event_source_of(cameras.setup_.task, cameras.setup_.cluster->nodes[node_].name, *format_, format_->with_pictures)) {}
 
   std::size_t node() const { return node_; }
-  Sha256 id;                                   // set by make()
-  std::string tiles_note;                      // of the deploying thread
-  std::atomic<bool> knows_variants = true;     // its node, when it was last asked
-  std::atomic<bool> knows_every_frame = true;  // the same
-  std::atomic<bool> runs_filters = true;       // the same
-  std::atomic<bool> knows_dispatch = true;     // the same
+  Sha256 id;                              // set by make()
+  std::atomic<bool> runs_filters = true;  // its node, when it was last asked
   std::atomic<bool> has_standby = false;
   CutUploads cuts;
 
@@ -349,93 +352,46 @@ Status NodeCameras::deploy(std::size_t source, const CameraRoutes& routes, const
   sources_[source]->runs_filters = true;
   CameraRoutes as_jpegs = routes;
   std::ranges::replace_if(as_jpegs.plan.codecs, is_video_codec, std::string("raw"));
-  // The best first. Nodes of an earlier release know no gates, or no video; others lack FFmpeg's libraries.
-  struct Way {
-    CameraGates::Use gates = CameraGates::Use::kNone;
-    bool with_video = false;
+  std::vector<GatedCache> caches = gates != nullptr ? gates->caches() : std::vector<GatedCache>();
+  std::vector<std::string> notes = notes_;
+  std::string no_video = has_video && needs_jpegs ? "the model's gates inspect images" : "";  // why
+  const auto start_with_caches = [&]() -> Status {
+    if (!has_video || needs_jpegs) return start(source, as_jpegs, seen, caches, cancel);
+    Status started = start(source, routes, seen, caches, cancel);
+    // A node may lack FFmpeg's libraries.
+    const bool may_lack_video = !started && started.error().code == ErrorCode::kUnsupported;
+    no_video = may_lack_video ? started.error().message : "";
+    return may_lack_video ? start(source, as_jpegs, seen, caches, cancel) : started;
   };
-  std::vector<Way> ways;
-  using enum CameraGates::Use;
-  const bool is_shared = gates != nullptr && has_shared(gates->caches(kAll));
-  for (const CameraGates::Use use : {kAll, kPrivate}) {
-    if (gates == nullptr || (use == kPrivate && !is_shared)) continue;
-    if (!needs_jpegs) ways.push_back({use, true});
-    if (needs_jpegs || has_video) ways.push_back({use, false});
+  Status started = start_with_caches();
+  if (!started && has_shared(caches) && may_refuse_sharing(started.error())) {
+    notes.push_back("the cache is private: " + started.error().message);
+    for (GatedCache& cache : caches) cache.shared.clear();
+    started = start_with_caches();
   }
-  for (const CameraGates::Use use : {kExact, kNone}) {
-    if (use == kExact && (gates == nullptr || (gates->exits().empty() && gates->caches(use).empty()))) continue;
-    ways.push_back({use, true});
-    if (has_video) ways.push_back({use, false});
-  }
-  Status started;
-  std::string no_gates, no_video = "the model's gates inspect images";  // why
-  for (const Way& way : ways) {
-    started = start(source, way.with_video ? routes : as_jpegs, seen, way.gates, cancel);
-    if (started) {
-      std::vector<std::string> notes = notes_;
-      if (!sources_[source]->tiles_note.empty()) notes.push_back(sources_[source]->tiles_note);
-      if (way.gates == kPrivate) notes.push_back("the cache is private: " + no_gates);
-      if (way.gates == kAll && is_shared)
-        for (std::string& note : sharing_notes(gates->caches(kAll), setup_.loaded.chain, plan, seen))
-          notes.push_back(std::move(note));
-      if (gates != nullptr && gates->has_filters() && !sources_[source]->runs_filters)
-        notes.push_back(fmt::format("its filter model is skipped: node '{}' cannot run it; update the node",
-                                    cluster.nodes[sources_[source]->node()].name));
-      if (way.gates == kExact)
-        notes.push_back("results are repeated for identical features only, and no frame is filtered: " + no_gates);
-      if (gates != nullptr && way.gates == kNone)
-        notes.push_back("its gates are disabled, so every frame runs through the whole model: " + no_gates);
-      if (has_video && !way.with_video)
-        notes.push_back("its frames are sent as JPEG, which takes more bandwidth than planned: " + no_video);
-      if (setup_.task.min_accuracy && !sources_[source]->knows_variants)
-        notes.push_back(fmt::format("its variants are not used: node '{}' is too old to name them in results; update it",
-                                    cluster.nodes[sources_[source]->node()].name));
-      if (setup_.task.frames.every_frame && !sources_[source]->knows_every_frame)
-        notes.push_back(fmt::format("`drop: none` is not used: node '{}' is too old to read every frame of a video; update it",
-                                    cluster.nodes[sources_[source]->node()].name));
-      if (routes.rate_share < 1 && !sources_[source]->knows_dispatch)
-        notes.push_back(
-            fmt::format("its guaranteed rate is also its limit: node '{}' is too old to use spare capacity; update it",
-                        cluster.nodes[sources_[source]->node()].name));
-      sources_[source]->set_notes(std::move(notes));
-    }
-    if (started) return started;
-    const bool may_be_the_sharing = is_shared && way.gates == kAll && may_refuse_sharing(started.error());
-    if (started.error().code != ErrorCode::kUnsupported && !may_be_the_sharing) return started;
-    if (way.gates == kAll || way.gates == kPrivate) no_gates = started.error().message;
-    if (way.with_video && has_video) no_video = started.error().message;
-  }
-  return started;
+  if (!started) return started;
+  for (std::string& note : sharing_notes(caches, setup_.loaded.chain, plan, seen)) notes.push_back(std::move(note));
+  if (gates != nullptr && gates->has_filters() && !sources_[source]->runs_filters)
+    notes.push_back(fmt::format("its filter model is skipped: node '{}' cannot run it; update the node",
+                                cluster.nodes[sources_[source]->node()].name));
+  if (!no_video.empty()) notes.push_back("its frames are sent as JPEG, which takes more bandwidth than planned: " + no_video);
+  sources_[source]->set_notes(std::move(notes));
+  return {};
 }
 
-std::optional<Standby> NodeCameras::standby_for(const CameraRoutes& routes, const Peer& node) const {
-  std::optional<Standby> standby = routes.standby;
-  if (!standby || !node.knows(wire::kCapStreamFallback)) return std::nullopt;
-  if (!standby->plan.variant.empty() && !node.knows(wire::kCapStreamVariants)) return std::nullopt;
-  const bool is_local = standby->plan.route.size() < routes.plan.route.size();
-  if (!is_local && !is_dispatched_by(node, setup_.task, routes)) return std::nullopt;
-  if (is_local) std::ranges::replace_if(standby->plan.codecs, is_video_codec, std::string("raw"));
-  // A camera's video cannot be divided between two routes.
-  if (std::ranges::any_of(routes.plan.codecs, is_video_codec) || std::ranges::any_of(standby->plan.codecs, is_video_codec))
-    return std::nullopt;
-  return standby;
-}
-
-Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, CameraGates::Use use,
-                          const CancelToken& cancel) {
+Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const Cluster& seen,
+                          const std::vector<GatedCache>& gated, const CancelToken& cancel) {
   const Plan& plan = routes.plan;
   Source& own = *sources_[source];
   const FleetTask& task = setup_.task;
   CameraGates* const gates = own.gates();
-  const bool with_gates = use != CameraGates::Use::kNone;
-  const auto exits = with_gates ? gates->exits() : std::vector<GatedExit>();
-  const auto caches = with_gates ? for_member(gates->caches(use), own.id.bytes) : std::vector<GatedCache>();
+  const auto exits = gates != nullptr ? gates->exits() : std::vector<GatedExit>();
+  const auto caches = for_member(gated, own.id.bytes);
   ClusterClient client(setup_.transport, seen);
   TIDELINE_TRY(const auto peer, client.peer(own.node(), {deadline_in(limits::kForwardTimeout), cancel}));
   TaskProgram program = task_program_of(setup_, *format_);
   program.takes_pixels = program.takes_crops() && takes_pixels_at_source(setup_.loaded, plan, seen);
-  if (!peer->knows(wire::kCapTaskPrograms)) own.runs_filters = false;
-  if (with_gates && use != CameraGates::Use::kExact && own.runs_filters) {
+  if (gates != nullptr && own.runs_filters) {
     TIDELINE_TRY(program.filters, gates->push_filters(client, seen.nodes[own.node()].name, cancel));
   }
   PlanParts parts;
@@ -449,21 +405,14 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
     TIDELINE_TRY(PushedTiles pushed, push_tiles(setup_.loaded, seen, client, plan, gateway, cancel));
     parts = std::move(pushed.before);
     program.tiles = std::move(pushed.tiles);
-    own.tiles_note = std::move(pushed.note);
   }
   if (routes.loss_check) {
-    TIDELINE_TRY(program.budget,
-                 push_budget(*routes.loss_check, setup_.loaded, seen.nodes[own.node()].name, *peer, client, cancel));
+    TIDELINE_TRY(program.budget, push_budget(*routes.loss_check, setup_.loaded, seen.nodes[own.node()].name, client, cancel));
   }
   // To its camera and its gates, a private task or one in tiles is one that runs on the source.
   Plan untiled = plan;
   untiled.tiling.reset();
   if (plan.tiling) untiled.codecs.clear();
-  if (!program.needs().empty() && !peer->knows(wire::kCapTaskPrograms))
-    return node_too_old(seen.nodes[own.node()].name,
-                        fmt::format("to host this task ({}): update it, or give the source's address under `frames`",
-                                    fmt::join(program.needs(), ", ")),
-                        ErrorCode::kInvalidArgument);
   const auto push = [&](const Plan& wanted, const NodeShares& reserved) -> Result<PlanParts> {
     const auto fitted = routes.fitted.find(wanted.variant);
     TIDELINE_TRY(const LoadedModel* runs,
@@ -474,13 +423,13 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   };
   const double wanted_hz = task.rate_hz * task.sources[source].share;
   NodeShares shares = routes.shares;
-  if (is_dispatched_by(*peer, task, routes)) {
+  if (is_dispatched(task, routes)) {
     program.dispatch = hosted_dispatch(routes, wanted_hz);
     // Behind a gateway, the dispatchers of several nodes use one uplink, and only its reservations divide it among them.
     if (routes.is_own_gateway) release_uplink(shares, seen.nodes[own.node()].name);
   }
   // The places of exits and caches depend on the cut.
-  if (program.dispatch && peer->knows(wire::kCapLoad) && exits.empty() && caches.empty())
+  if (program.dispatch && exits.empty() && caches.empty())
     own.cuts.follow(plan, seen, *program.dispatch);
   else
     own.cuts.stop();
@@ -506,25 +455,20 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
     stream.tensors.push_back(std::move(tensor));
     inputs.push_back(value.data.span());
   }
-  TIDELINE_TRY(const std::string format, add_node_sinks(task, *format_, *peer, seen.nodes[own.node()].name, stream));
-  if (gates != nullptr) TIDELINE_CHECK_OK(gates->follow(untiled, seen, use, !program.filters.empty()));
-  if (use == CameraGates::Use::kAll || use == CameraGates::Use::kPrivate) stream.gates = gates->of_pictures();
-  own.knows_variants = peer->knows(wire::kCapStreamVariants);
-  own.knows_dispatch = peer->knows(wire::kCapStreamDispatch);
-  const std::optional<Standby> fallback = standby_for(routes, *peer);
+  const std::string format = add_node_sinks(task, *format_, stream);
+  if (gates != nullptr) {
+    TIDELINE_CHECK_OK(gates->follow(untiled, seen, !program.filters.empty()));
+    stream.gates = gates->of_pictures();
+  }
+  const std::optional<Standby> fallback = standby_for(task, routes);
   if (fallback) {
     // It has no shares, so it takes nothing that is reserved for other tasks.
     if (auto pushed = push(fallback->plan, {})) {
       stream.fallback_parts = std::move(pushed->parts);
       stream.fallback_roots = std::move(pushed->roots);
       stream.fallback_variant = fallback->plan.variant;
-      const auto ms = [](Millis time) { return static_cast<std::uint32_t>(std::min(1e9, std::ceil(time.count()))); };
-      if (program.dispatch)
-        program.dispatch->fallback = fallback->terms;
-      else if (peer->knows(wire::kCapHedges))
-        stream.hedging = {dispatch::spare_rank_of(task.priority), routes.contract && routes.contract->may_duplicate, ms(deadline),
-                          ms(routes.terms.latency), ms(fallback->terms.latency)};
-      if (program.dispatch && program.budget) program.dispatch->fallback.option = option_name(fallback->plan);
+      program.dispatch->fallback = fallback->terms;
+      if (program.budget) program.dispatch->fallback.option = option_name(fallback->plan);
     } else if (!cancel.cancelled()) {
       log(LogLevel::kWarning, fmt::format("task '{}' starts without a fall-back plan: {}", task.name, pushed.error().message));
     }
@@ -533,9 +477,8 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   stream.program_bytes = static_cast<std::uint32_t>(program_bytes.size());
   if (!program_bytes.empty()) inputs.push_back(std::as_bytes(std::span(program_bytes)));
   if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
-  own.knows_every_frame = peer->knows(wire::kCapStreamEveryFrame);
-  stream.every_frame = task.frames.every_frame && own.knows_every_frame;
-  if (peer->knows(wire::kCapStreamScale)) stream.frame_scale = frame_scale(setup_.loaded);
+  stream.every_frame = task.frames.every_frame;
+  stream.frame_scale = frame_scale(setup_.loaded);
   stream.takes_pixels = !stream.frame_scale.empty() && takes_pixels_at_source(setup_.loaded, untiled, seen);
   // Either route may take a frame, and raw pixels must not cross a link.
   if (stream.takes_pixels && !stream.fallback_parts.empty())
@@ -547,14 +490,14 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   stream.variant = plan.variant;
   Status started = setup_.streams.start(own.node(), stream, inputs, cancel, peer);
   if (!started && started.error().reason == ErrorReason::kFilterRefused && own.runs_filters.exchange(false))
-    return start(source, routes, seen, use, cancel);
+    return start(source, routes, seen, gated, cancel);
   own.has_begun(started.has_value());
   if (!started) return started;
   own.cuts.note_delivery();
   if (fallback) own.add_route_name(seen, fallback->plan);
   own.add_route_name(seen, plan);
   if (program.budget) own.set_check(routes.loss_check, program.budget->orders);
-  own.has_standby = !stream.fallback_parts.empty() && (program.dispatch || stream.hedging);
+  own.has_standby = !stream.fallback_parts.empty();
   own.set_guarantee(wanted_hz * routes.rate_share, deadline);
   return started;
 }
@@ -579,10 +522,6 @@ std::vector<std::string> NodeCameras::notes() const {
 }
 
 StealCounts NodeCameras::tile_counts() const { return sources_.front()->tile_counts(); }
-
-bool NodeCameras::can_run_variants() const {
-  return std::ranges::all_of(sources_, [](const auto& source) { return source->knows_variants.load(); });
-}
 
 void NodeCameras::rest() {
   for (const auto& source : sources_) {

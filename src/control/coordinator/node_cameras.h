@@ -56,7 +56,6 @@ class NodeCameras final : public TaskCameras {
   bool has_new_orders() const override;
   bool go_on_alone() const override { return true; }
   FrameCounts counts() const override;
-  bool can_run_variants() const override;
   // What the model's gates have answered, by position in loaded.gates; empty: it has none.
   std::vector<GateCount> gates() const override;
   std::vector<std::string> notes() const override;
@@ -67,10 +66,8 @@ class NodeCameras final : public TaskCameras {
   class Source;
   explicit NodeCameras(Setup setup);
   // deploy(), with the plan's codecs as they are.
-  Status start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, CameraGates::Use use,
+  Status start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, const std::vector<GatedCache>& gated,
                const CancelToken& cancel);
-  // Nothing: the source's node gets no second plan.
-  std::optional<Standby> standby_for(const CameraRoutes& routes, const Peer& node) const;
 
   const Setup setup_;
   const std::size_t picture_;  // among the model's inputs

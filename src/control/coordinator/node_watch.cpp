@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/error_kinds.h"
+#include "core/base/error_reason.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "net/wire/link_messages.h"
@@ -159,24 +160,20 @@ void NodeWatch::keep_contact(Watched& watched, const WatchedWay& way) const {
   const auto peer = watched.client->peer(way.node, timeout);
   // Without a poll the next probe tries again. Coordinator::failure() reports a refused term.
   if (!peer || (term_ && !term_->renew(cluster_.nodes[way.node].name, **peer, timeout))) return watched.poll.reset();
-  if (watched.poll || is_stepped_ || !(*peer)->knows(wire::kCapSharedControl)) return;
+  if (watched.poll || is_stepped_) return;
   if (auto poll = StatusPoll::start(*peer, {deadline_in(kAskTimeout), stop_})) watched.poll = std::move(*poll);
 }
 
 Result<wire::NodeStatus> NodeWatch::request_status(Watched& watched, const WatchedWay& way) const {
   if (probe_) return probe_(way.node);
   if (!watched.is_up) {
-    watched.can_hold = true;
     watched.hold.reset();
-  } else if (watched.can_hold) {
-    // The long poll of a source is a StatusPoll.
-    auto hold = way.node == way.source || is_stepped_ ? std::chrono::milliseconds(0) : watched.hold.next();
-    if (watched.is_busy) hold = std::min(hold, kBusyHoldMax);
-    auto status = watched.client->watch_status(way.node, hold, {deadline_in(hold + kSlowLinkTimeout), stop_});
-    watched.can_hold = status || status.error().code != ErrorCode::kUnsupported;
-    if (watched.can_hold) return status;
+    return watched.client->status(way.node, {deadline_in(kAskTimeout), stop_});
   }
-  return watched.client->status(way.node, {deadline_in(watched.is_up ? kSlowLinkTimeout / 3 : kAskTimeout), stop_});
+  // The long poll of a source is a StatusPoll.
+  auto hold = way.node == way.source || is_stepped_ ? std::chrono::milliseconds(0) : watched.hold.next();
+  if (watched.is_busy) hold = std::min(hold, kBusyHoldMax);
+  return watched.client->watch_status(way.node, hold, {deadline_in(hold + kSlowLinkTimeout), stop_});
 }
 
 bool NodeWatch::has_result_since(const WatchedWay& way, SteadyTime since) const {
@@ -205,9 +202,12 @@ void NodeWatch::check(Watched& watched, const WatchedWay& way) {
     watched.is_up = status || (has_timed_out && has_result_since(way, ended - kAskTimeout));
     {
       const bool is_denied = !status && is_denial(status.error().code);
+      // A node on the way has probes of its own.
+      const bool has_other_version =
+          !status && status.error().reason == ErrorReason::kOtherVersion && status.error().node == cluster_.nodes[way.node].name;
       const std::lock_guard lock(mutex_);
-      if (is_denied && !watched.denial) log(LogLevel::kWarning, status.error().message);
-      watched.denial = is_denied ? std::optional(status.error()) : std::nullopt;
+      if (is_denied && !watched.refusal) log(LogLevel::kWarning, status.error().message);
+      watched.refusal = is_denied || has_other_version ? std::optional(status.error()) : std::nullopt;
     }
     // Nodes that are too busy live, and what this process lacks says nothing of them.
     if (!status) return watched.is_up || status.error().code == ErrorCode::kOverloaded;
@@ -270,7 +270,7 @@ Status NodeWatch::check_access(SteadyTime deadline) {
   changed_.wait_until(lock, deadline, [&] { return all_asked() || std::ranges::any_of(watched_, has_status); });
   if (std::ranges::any_of(watched_, has_status)) return {};
   for (const auto& [way, watched] : watched_)
-    if (watched->denial) return *watched->denial;
+    if (watched->refusal && is_denial(watched->refusal->code)) return *watched->refusal;
   return {};
 }
 
@@ -284,18 +284,11 @@ std::optional<wire::NodeStatus> NodeWatch::status(std::size_t node, SteadyTime s
   return latest;
 }
 
-bool NodeWatch::knows(std::size_t node, std::uint64_t capability) const {
-  const std::lock_guard lock(mutex_);
-  return std::ranges::none_of(watched_, [&](const auto& entry) {
-    return entry.first.node == node && entry.second->status && (entry.second->status->capabilities & capability) == 0;
-  });
-}
-
-std::string NodeWatch::denial(std::size_t node) const {
+std::optional<Error> NodeWatch::refusal(std::size_t node) const {
   const std::lock_guard lock(mutex_);
   for (const auto& [way, watched] : watched_)
-    if (way.node == node && watched->denial) return watched->denial->message;
-  return {};
+    if (way.node == node && watched->refusal) return watched->refusal;
+  return std::nullopt;
 }
 
 std::set<std::size_t> NodeWatch::take_restarted() {

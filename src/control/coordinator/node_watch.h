@@ -103,10 +103,8 @@ class NodeWatch {
   NodesSeen seen() const;
   // What a node said of itself when it answered last, unless that was before `since`.
   std::optional<wire::NodeStatus> status(std::size_t node, SteadyTime since = {}) const;
-  // False if its status lacks that bit on one of the ways, as it does behind a node of release 1.2.0.
-  bool knows(std::size_t node, std::uint64_t capability) const;
-  // The message of its last probe, if that ended with a rejected certificate; otherwise empty.
-  std::string denial(std::size_t node) const;
+  // The error of its last probe, if that has a cause to tell: a rejected certificate, or another version of the protocol.
+  std::optional<Error> refusal(std::size_t node) const;
   // Nodes that have started anew since this was asked last, and have lost what was installed.
   std::set<std::size_t> take_restarted();
 
@@ -120,11 +118,10 @@ class NodeWatch {
     bool restarted = false;
     std::optional<wire::NodeStatus> status;
     SteadyTime status_at;
-    std::optional<Error> denial;  // of the last probe
+    std::optional<Error> refusal;  // of the last probe
     // Of the checks:
     StartTime started;
     bool is_up = false;
-    bool can_hold = true;  // no node on the way is known to be too old for long polls
     bool is_busy = false;
     SteadyTime probed_at;
     SteadyTime up_at{};  // the last probe that began while it was up, or the first

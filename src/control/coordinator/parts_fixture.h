@@ -165,7 +165,6 @@ class PartsTest : public testing::Test {
   Result<wire::NodeStatus> probe(std::size_t node) const {
     if (dead_.contains(node)) return Error{ErrorCode::kDisconnected, "no response"};
     wire::NodeStatus status;
-    status.capabilities = wire::kCapUrgency | wire::kCapAccounts;
     status.uptime_ms = static_cast<std::uint64_t>(Millis(std::chrono::steady_clock::now().time_since_epoch()).count());
     return status;
   }

@@ -164,7 +164,7 @@ Result<std::vector<SiteProfile>> ProfileRefiner::ask(PendingProfiles& pending, c
   };
   if (stage == Stage::kMissing && !options.upload_time_max.empty()) {
     TIDELINE_TRY(std::vector<SiteProfile> found, measure_on_nodes());
-    scale_deferred_profiles(fleet_, pending.model, loaded, nodes, transport_, stop_, found);
+    scale_deferred_profiles(fleet_, pending.model, loaded, nodes, found);
     if (std::ranges::none_of(found,
                              [](const SiteProfile& one) { return one.is_deferred || (one.error && is_offline(*one.error)); }))
       return found;

@@ -30,7 +30,7 @@ struct PendingProfiles {
   std::vector<std::size_t> short_nodes = {};  // also those that have not confirmed their cached profile
   std::vector<std::size_t> missing_nodes = {};
   std::vector<std::size_t> needed_nodes = {};          // those of missing_nodes that are offline, and that a task needs
-  std::map<std::size_t, Error> failures = {};          // of those of missing_nodes that have responded
+  std::map<std::size_t, Error> failures = {};          // of missing_nodes that have responded or have another version
   bool has_waiting_tasks = false;                      // A task cannot be planned without one of missing_nodes.
   std::shared_ptr<const LoadedModel> whole = nullptr;  // of a model that ends at an exit; null: loaded when needed
 };

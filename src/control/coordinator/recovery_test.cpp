@@ -9,6 +9,7 @@
 
 #include <fmt/ranges.h>
 #include <gmock/gmock.h>
+#include <nlohmann/json.hpp>
 
 #include "control/coordinator/coordinator.h"
 #include "control/coordinator/simulated_site.h"
@@ -646,18 +647,6 @@ TEST_F(SlowedSite, SeededSpeedTracesCostTheImportantCameraNothing) {
   EXPECT_EQ(site_.view()->switch_count, 0U);
 }
 
-TEST_F(SlowedSite, AnOlderServerGetsAPlanThatLeavesRefusedTasksRefused) {
-  server_.knows_deadlines = false;
-  server_.speed = 0.25;
-  run_for(8s);
-  EXPECT_EQ(site_.view()->switch_count, 0U);
-  site_.run(12s, kRound);
-  ASSERT_GE(site_.view()->switch_count, 1U);
-  EXPECT_THAT(site_.view()->switches.front().why, testing::StartsWith("node 'cloud' is 4.3 times slower"));
-  EXPECT_EQ(site_.first_task().rate_share, 1);
-  EXPECT_EQ(site_.view()->tasks.at(4).state, TaskState::kRefused);
-}
-
 TEST_F(SlowedSite, NoPlanAsksForAnotherSitesPartOfTheServer) {
   for (const char* name : {"a", "b", "c", "d"}) site_.configuration.tasks.at(name).rate_hz = 7;
   Simulation shared(fixtures_, site_.configuration);
@@ -730,6 +719,39 @@ TEST(Recovery, ALoweredRateSurvivesARestartAndAnEdit) {
   site.configuration.tasks["a"].rate_hz = 19;
   site.reload();
   site.run(3s);
+  EXPECT_TRUE(site.first_task().runs()) << site.story();
+}
+
+TEST(Recovery, ASiteWorksWithoutAServerOfAnotherVersionAndSaysWhy) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, {.tasks = {{"a", {}}}});
+  const std::string refusal = wire::other_version("node 'cloud'", 1).message;
+  site.world.nodes[kCloud].has_other_version = true;
+  site.restart();
+  site.run(10s);
+  EXPECT_TRUE(site.first_task().runs()) << site.story();
+  EXPECT_THAT(site.first_task().nodes, testing::ElementsAre("gw1"));
+  EXPECT_THAT(site.story(), testing::HasSubstr(refusal));
+  const auto silent = nlohmann::json::parse(status_json(*site.view(), {})).at("silent");
+  ASSERT_EQ(silent.size(), 1U);
+  EXPECT_EQ(silent[0].at("error").at("reason"), "other_version");
+  EXPECT_EQ(silent[0].at("error").at("message"), refusal);
+  site.heal();
+  site.run(120s, 2s);
+  EXPECT_TRUE(site.view()->silent.empty());
+  EXPECT_THAT(site.first_task().nodes, testing::Contains("cloud")) << site.story();
+}
+
+TEST(Recovery, ATaskWaitsForAGatewayOfAnotherVersionAndSaysWhy) {
+  const Fixtures fixtures;
+  Simulation site(fixtures, {.tasks = {{"a", {}}}});
+  site.world.nodes[kGateway1].has_other_version = true;
+  site.restart();
+  site.run(10s);
+  EXPECT_EQ(site.first_task().state, TaskState::kDown);
+  EXPECT_THAT(site.first_task().why, testing::HasSubstr(wire::other_version("node 'gw1'", 1).message));
+  site.heal();
+  site.run(20s);
   EXPECT_TRUE(site.first_task().runs()) << site.story();
 }
 

@@ -31,7 +31,7 @@ std::string write_result_format(const ResultFormat& format) {
   nlohmann::json json = signature_json(format);
   json["with_pictures"] = format.with_pictures;
   if (format.is_of_crops) json["crops"] = true;
-  // Earlier releases require these keys.
+  // These keys are always written, because a stored stream's id is a hash of this text.
   json["devices"] = format.devices;
   json["is_probability"] = format.is_probability;
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);

@@ -18,8 +18,8 @@ Result<std::shared_ptr<SiteStreams::Listener>> retired_results(const SiteStreams
                                                                std::string node, std::shared_ptr<EventPublisher> publisher,
                                                                RequestSink sink);
 
-// Whether the model's files have not changed since the state file was created; false if the file system cannot tell. Earlier
-// releases stored no result formats, so this is the evidence that their streams ran this model.
+// Whether the model's files have not changed since the state file was created; false if the file system cannot tell. For streams
+// that are stored without a result format, this is the evidence that they ran this model.
 bool is_older_than_state(const FleetModel& model, const std::string& state_file);
 
 }  // namespace tideline::fleet

@@ -6,13 +6,11 @@
 #include "core/base/device.h"
 #include "core/base/limits.h"
 #include "core/platform/files.h"
-#include "net/client/client.h"
 #include "planning/choose/profile_file.h"
 
 namespace tideline::fleet {
 namespace {
 
-constexpr std::chrono::seconds kGreetingTimeout{5};
 // No node reports it, so the cache never takes an estimate for that node's measurement.
 constexpr const char* kNoMachine = "00000000";
 
@@ -37,22 +35,17 @@ std::optional<Profile> scale_to_node(const std::string& file, const FleetModel& 
 }  // namespace
 
 void scale_deferred_profiles(const Fleet& fleet, std::size_t model, const LoadedModel& loaded,
-                             const std::vector<std::size_t>& nodes, Transport& transport, const CancelToken& cancel,
-                             std::vector<SiteProfile>& found) {
+                             const std::vector<std::size_t>& nodes, std::vector<SiteProfile>& found) {
   const FleetModel& variant = fleet.models[model];
   const auto measured = std::ranges::find_if(found, [](const SiteProfile& each) { return !each.error; });
   if (!variant.is_fitted || !variant.variant.starts_with(std::string("bottleneck") + kSceneSeparator) || measured == found.end())
     return;
   const Node& from = fleet.cluster.nodes[nodes[static_cast<std::size_t>(measured - found.begin())]];
-  ClusterClient client(transport, fleet.cluster);
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     if (!found[i].is_deferred) continue;
     const Node& to = fleet.cluster.nodes[nodes[i]];
     const std::optional<Profile> profile = scale_to_node(measured->file, fleet.models[variant.full_model], from, to);
     if (!profile) continue;
-    // Of an older node, only its own profile shows whether it has the range codec.
-    const auto peer = client.peer(nodes[i], {deadline_in(kGreetingTimeout), cancel});
-    if (!peer || !(*peer)->knows(wire::kCapTaskPrograms)) continue;
     if (const auto entry = ProfileCache(profiles_folder(fleet.cluster_file), loaded, to.name, {}).store(kNoMachine, *profile))
       found[i] = {.file = entry->file,
                   .note = "the times of " + variant.name + " on node '" + to.name + "' are scaled from the original's",

@@ -12,7 +12,6 @@ namespace tideline::fleet {
 // `found`: the site_profiles() of `nodes` for that model. Where possible, replaces a deferred one by another node's, scaled by
 // the two nodes' times for the original model. Does nothing for other models: the gain of int8 depends on the processor.
 void scale_deferred_profiles(const Fleet& fleet, std::size_t model, const LoadedModel& loaded,
-                             const std::vector<std::size_t>& nodes, Transport& transport, const CancelToken& cancel,
-                             std::vector<SiteProfile>& found);
+                             const std::vector<std::size_t>& nodes, std::vector<SiteProfile>& found);
 
 }  // namespace tideline::fleet

@@ -38,7 +38,7 @@ struct NodeState {
   double speed = 1;          // 0: it is frozen
   bool fails_requests = false;
   queue::SpeedTrace trace = nullptr;  // multiplies that speed
-  bool knows_deadlines = true;        // false: it is of release 1.2.0
+  bool has_other_version = false;
 };
 
 // Everything that can go wrong.
@@ -196,14 +196,18 @@ class Site {
   }
   bool server_has_model() const { return stored_at_boot_ == world_.nodes[kCloud].boots; }
 
+  Error other_version_of(std::size_t node) const {
+    const std::string& name = fleet_.cluster.nodes[node].name;
+    return with_node(wire::other_version("node '" + name + "'", 1), name);
+  }
+
   // Uptimes are compared with the real clock. Each boot is an hour later than the one before.
   Result<wire::NodeStatus> probe(std::size_t node) {
     if (!world_.nodes[node].is_up || (node == kCloud && is_cut_off_)) return Error{ErrorCode::kDisconnected, "no response"};
+    if (world_.nodes[node].has_other_version) return other_version_of(node);
     wire::NodeStatus status;
     const std::chrono::hours age(10'000 - world_.nodes[node].boots);
     status.uptime_ms = static_cast<std::uint64_t>(Millis(std::chrono::steady_clock::now().time_since_epoch() + age).count());
-    if (!world_.nodes[node].knows_deadlines) return status;
-    status.capabilities = wire::kCapUrgency;
     status.reserved_ppm = book_of(node).reserved_ppm();
     return status;
   }
@@ -224,15 +228,15 @@ class Site {
     for (const std::string& name : plan.route) {
       const std::size_t index = node_index(fleet_.cluster, name);
       const NodeState& node = world_.nodes.at(index);
-      const auto refusal = [&](ErrorCode code, const std::string& why) {
-        return received_error(code, fmt::format("node {}: {}", name, why));
-      };
+      const auto refusal = [&](const Error& error) { return wire::to_message(error, name).error; };
       if (!node.is_up || (index == kCloud && is_server_silent())) return Error{ErrorCode::kDisconnected, "no connection"};
-      if (node.is_store_full && !server_has_model()) return refusal(ErrorCode::kOverloaded, "the disk is full");
-      if (node.refusal && shares) return refusal(*node.refusal, "it refuses");
+      if (node.has_other_version) return other_version_of(index);
+      if (node.is_store_full && !server_has_model())
+        return refusal({ErrorCode::kOverloaded, "the disk is full", ErrorReason::kStoreFull});
+      if (node.refusal && shares) return refusal({*node.refusal, "it refuses"});
       if (!shares || !shares->contains(name)) continue;
       const auto booked = book_of(index).book({.account = account, .session = wire::new_session_in(account)}, shares->at(name));
-      if (!booked) return refusal(booked.error().code, booked.error().message);
+      if (!booked) return refusal(booked.error());
       bookings[index] = *booked;
     }
     return bookings;
@@ -249,7 +253,7 @@ class Site {
       Status outcome = checked ? Status() : checked.error();
       if (outcome && !server_has_model()) return false;
       if (outcome && transfer.reserved && world_.nodes[kCloud].fails_requests)
-        outcome = received_error(ErrorCode::kInternal, "node cloud: the engine has failed");
+        outcome = wire::to_message({ErrorCode::kInternal, "the engine has failed"}, "cloud").error;
       transfer.outcome.set_value(std::move(outcome));
       return true;
     });
@@ -330,7 +334,6 @@ class Site {
                                  .task = host.account_},
                          .order = queue::virtual_time(work.began + host.task_.deadline),
                          .share = is_reserved ? static_cast<double>(share->second.compute_ppm) / limits::kShareMax : 1};
-    if (!world_.nodes[node].knows_deadlines) return demand;
     demand.job.deadline = queue::virtual_time(work.due);
     demand.job.timeout = demand.order + kGrace;
     demand.job.may_drop = true;

@@ -8,17 +8,15 @@
 
 #include "control/coordinator/site_edit.h"
 #include "core/base/backoff.h"
+#include "core/base/error_reason.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "net/wire/stream_cursor.h"
-#include "net/wire/stream_list.h"
 
 namespace tideline::fleet {
 namespace {
 
-// The longest poll of a node without wire::kCapQuietPolls, whose streams count as unread meanwhile. See kOrphanSilence.
-constexpr std::chrono::milliseconds kOldNodePoll{4'000};
 // While an acknowledgement is due. The node writes a result to its disk if that takes a second.
 constexpr std::chrono::milliseconds kAcknowledgePeriod{250};
 // Between reports of a node's sinks, which would otherwise come with every result.
@@ -37,7 +35,7 @@ constexpr std::uint32_t kFailuresCounted = 100'000;
 constexpr std::chrono::seconds kOrphanSilence{5}, kOrphanWatch{15};
 constexpr std::chrono::seconds kSweepPeriod{1};
 
-// The id that earlier releases gave a source's stream. New streams have their format in the id, so that results are never read
+// The id of a source's stream that is stored without a format. Others have their format in the id, so that results are never read
 // in another format, even if the state has lost the stream or could not store it.
 Sha256 first_stream_id(const std::string& owner, const std::string& task, const std::string& node) {
   return sha256(fmt::format("{}\n{}\n{}", owner, task, node));
@@ -65,7 +63,6 @@ std::string not_stopped(const StoredStream& stream) {
 
 // Empty if the node has stored none.
 Result<std::string> stored_format(Peer& peer, const Sha256& id, const Patience& patience) {
-  if (!peer.knows(wire::kCapTerms)) return std::string();
   TIDELINE_TRY(const auto reading, peer.read_streams({.patience_ms = 0, .streams = {{id}}, .wants_list = true}, patience));
   return std::string(reinterpret_cast<const char*>(reading.payload.data()), reading.payload.size());
 }
@@ -86,7 +83,7 @@ class UnpublishedResults final : public SiteStreams::Listener {
 
 void count_unanswered(const wire::StreamAnswer& answer, std::uint32_t dropped, const RequestSink& sink) {
   if (dropped > 0) sink.dropped(dropped);
-  for (std::uint32_t i = 0; i < std::min(answer.failed, kFailuresCounted); ++i) sink.failed(wire::to_error(answer.why));
+  for (std::uint32_t i = 0; i < std::min(answer.failed, kFailuresCounted); ++i) sink.failed(answer.why);
 }
 
 SiteStreams::SiteStreams(Transport& transport, Cluster cluster, std::string owner, const StoredFleet& before,
@@ -220,7 +217,7 @@ void SiteStreams::begin(const std::vector<std::string>& tasks, ListenerFor liste
       if (!std::exchange(stream->is_released, false) && stream->listener) continue;
       StoredStream& stored = stream->stored;
       if (!stream->listener && withheld.contains(stored.task)) continue;
-      // Earlier releases did not store the task.
+      // A state file may list a stream without its task.
       for (auto task = tasks.begin(); stored.task.empty() && task != tasks.end(); ++task)
         if (first_stream_id(owner_, *task, stored.node) == id) stored.task = *task;
       auto listener = listener_of(node, stored);
@@ -292,10 +289,8 @@ Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPiece
   TIDELINE_CHECK_OK(sweep(node, *peer, patience));
   TIDELINE_TRY(stream.claim, term_->claim_for(name_of(node), *peer, patience));
   std::vector<std::span<const std::byte>> payload(inputs.begin(), inputs.end());
-  if (peer->knows(wire::kCapTerms)) {
-    stream.description_bytes = static_cast<std::uint32_t>(format.size());
-    payload.insert(payload.end() - (stream.format_bytes > 0 ? 1 : 0), std::as_bytes(std::span(format)));
-  }
+  stream.description_bytes = static_cast<std::uint32_t>(format.size());
+  payload.insert(payload.end() - (stream.format_bytes > 0 ? 1 : 0), std::as_bytes(std::span(format)));
   TIDELINE_CHECK_OK(peer->start_stream(stream, payload, patience));
   // Ending a poll costs a connection, and the present one already follows a stream that only gets another plan.
   const std::lock_guard lock(mutex_);
@@ -321,12 +316,12 @@ Status SiteStreams::sweep(std::size_t node, Peer& peer, const Patience& patience
   const std::lock_guard sweeping(at.sweeping);
   lock.lock();
   const SteadyTime now = std::chrono::steady_clock::now();
-  if (!peer.knows(wire::kCapStreamSinks)) at.sweep_due.reset();
+  if (!peer.hosts_streams()) at.sweep_due.reset();
   if (!at.sweep_due || now < *at.sweep_due) return {};
   lock.unlock();
-  TIDELINE_TRY(const auto reading, peer.read_streams(wire::list_request(peer.knows(wire::kCapTerms)), patience));
+  TIDELINE_TRY(const auto reading, peer.read_streams({.patience_ms = 0, .streams = {}, .wants_list = true}, patience));
   bool has_suspect = false;
-  for (const wire::ListedStream& stream : wire::listed_streams(reading.news)) {
+  for (const wire::ListedStream& stream : reading.news.listed) {
     const bool is_own = is_of_source(stream.id, first_stream_id(owner_, stream.task, name_of(node)));
     lock.lock();
     const bool is_known = at.streams.contains(stream.id);
@@ -496,8 +491,8 @@ bool SiteStreams::say_wish(std::size_t node, ClusterClient& client, const Sha256
   const auto peer = client.peer(node, deadline);
   if (!peer) return false;
   const Status said = end_stream(node, **peer, {id, wish == Wish::kRest}, deadline);
-  // One that is too old for them has none.
-  if (!said && said.error().code != ErrorCode::kUnsupported) return false;
+  // A node that hosts no streams has none to end.
+  if (!said && said.error().reason != ErrorReason::kMissingFeature) return false;
   lock.lock();
   // Only the site's thread confirms the pause of a retired stream: a reply from before the pause must not count as its last.
   if (stream.wish != wish || (stream.is_retired && stream.is_pausing)) return true;
@@ -518,7 +513,7 @@ bool SiteStreams::secure(Stream& stream, std::uint64_t secured) const {
   return sinks.backlog < kUndeliveredMax;
 }
 
-SiteStreams::Poll SiteStreams::next_poll(std::size_t node, bool has_cursor) {
+SiteStreams::Poll SiteStreams::next_poll(std::size_t node) {
   const auto& streams = site(node).streams;
   // Of each task, the oldest stream that has results left: later ones wait, so that its events stay in order.
   std::map<std::string_view, std::uint64_t> draining;
@@ -544,7 +539,7 @@ SiteStreams::Poll SiteStreams::next_poll(std::size_t node, bool has_cursor) {
     else if (stream->wish == Wish::kAsItIs && stream->unlogged == 0)
       ++settled;
     poll.request.streams.push_back({id, progress.secured().run, progress.secured().number});
-    if (progress.unsecured() > 0 && has_cursor && spare > 0) {
+    if (progress.unsecured() > 0 && spare > 0) {
       --spare;
       poll.streams.emplace_back();
       poll.request.streams.push_back({id, progress.fetched().run, progress.fetched().number});
@@ -555,17 +550,14 @@ SiteStreams::Poll SiteStreams::next_poll(std::size_t node, bool has_cursor) {
   return poll;
 }
 
-void SiteStreams::fit_to_node(Poll& poll, const Site& at, const Peer& peer) {
+void SiteStreams::fit_to_site(Poll& poll, const Site& at) {
   const SteadyTime now = std::chrono::steady_clock::now();
-  const bool are_sinks_due = at.sinks.empty() || now >= at.sinks_due;
-  poll.request.wants_sinks = peer.knows(wire::kCapStreamSinks) && are_sinks_due;
-  poll.request.wants_loads = peer.knows(wire::kCapCameraLoads);
-  if (poll.is_settled && are_sinks_due && !at.sweep_due && now >= at.quiet_from)
-    poll.request.patience_ms =
-        static_cast<std::uint32_t>((peer.knows(wire::kCapQuietPolls) ? wire::kQuietPollMax : kOldNodePoll).count());
+  poll.request.wants_sinks = at.sinks.empty() || now >= at.sinks_due;
+  if (poll.is_settled && poll.request.wants_sinks && !at.sweep_due && now >= at.quiet_from)
+    poll.request.patience_ms = static_cast<std::uint32_t>(wire::kQuietPollMax.count());
 }
 
-void SiteStreams::wait_for_sinks(std::size_t node, bool has_cursor, const CancelToken& news) {
+void SiteStreams::wait_for_sinks(std::size_t node, const CancelToken& news) {
   const auto is_behind = [&] {
     const std::uint64_t secured = watermarks_.secured();
     const std::lock_guard lock(mutex_);
@@ -574,8 +566,8 @@ void SiteStreams::wait_for_sinks(std::size_t node, bool has_cursor, const Cancel
     for (const auto& [id, stream] : at.streams) {
       if (secure(*stream, secured)) unsecured += stream->progress.unsecured();
     }
-    // Without a cursor the node would send these results again at once.
-    if (!has_cursor || 2 * at.streams.size() > limits::kNodeConnectionsMax) return unsecured > 0;
+    // Without room for cursors in a poll, the node would send these results again at once.
+    if (2 * at.streams.size() > limits::kNodeConnectionsMax) return unsecured > 0;
     return at.has_backlog && unsecured > kUnsecuredMax;
   };
   // Bounded, so that a stuck sink does not stop the others.
@@ -650,15 +642,13 @@ void SiteStreams::note_state(Stream& stream, const wire::StreamNews::Stream& tol
 Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const CancelToken& news) {
   const Patience patience(deadline_in(kReadTimeout), news);
   const auto peer = client.peer(node, patience);
-  const bool has_cursor = peer && (*peer)->knows(wire::kCapStreamCursor);
   // First, so that an orphan's results precede its successor's. After a failure it stays due.
   if (peer) (void)sweep(node, **peer, patience);
-  if (peer) wait_for_sinks(node, has_cursor, news);
+  if (peer) wait_for_sinks(node, news);
   std::unique_lock lock(mutex_);
-  Poll poll = next_poll(node, has_cursor);
-  const bool has_sinks = peer && (*peer)->knows(wire::kCapStreamSinks);
+  Poll poll = next_poll(node);
   Site& at = site(node);
-  if (peer) fit_to_node(poll, at, **peer);
+  fit_to_site(poll, at);
   lock.unlock();
   if (poll.streams.empty()) return false;
   const auto hear = [&](const Stream& stream, const Result<wire::StreamNews::Stream>& state) {
@@ -675,7 +665,7 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
     TIDELINE_TRY(auto reply, (*peer)->read_streams(poll.request, {deadline, news}));
     if (reply.news.refused) {
       TIDELINE_CHECK_OK(term_->renew(name, **peer, {deadline, news}));
-    } else if ((*peer)->knows(wire::kCapQuietPolls) && wire::is_quiet_poll(poll.request)) {
+    } else if (wire::is_quiet_poll(poll.request)) {
       if (Status restored = std::exchange(at.reported, {}).restore_unchanged(poll.request, reply.news); !restored) {
         // A new connection reports everything.
         (*peer)->shut_down();
@@ -688,7 +678,7 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
   lock.lock();
   if (reading || !news.cancelled()) at.is_unreachable = !reading;
   if (reading) at.has_backlog = false;
-  if (reading && (poll.request.wants_sinks || !has_sinks)) {
+  if (reading && poll.request.wants_sinks) {
     at.sinks = reading->news.sinks;
     at.sinks_due = deadline_in(kSinksPeriod);
   }

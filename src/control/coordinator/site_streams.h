@@ -77,7 +77,7 @@ class SiteStreams {
     std::string task;
     std::size_t node = 0;
     std::string format;  // write_result_format()
-    // A stream of an earlier release, whose format was not stored, is known to have this one.
+    // A stream that the state file lists without a format is known to have this one.
     bool is_model_unchanged = false;
     std::string camera = {};
   };
@@ -106,7 +106,7 @@ class SiteStreams {
   const std::shared_ptr<FleetTerm>& term() const { return term_; }
 
   // Adds claim and description, and returns when the plan is installed. The result format is the last of `inputs`, if there is
-  // one. kUnsupported names a node that is too old, or that reads no cameras. `peer`: that node, if it is connected.
+  // one. kUnsupported names a node that reads no cameras. `peer`: that node, if it is connected.
   Status start(std::size_t node, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel,
                std::shared_ptr<Peer> peer = nullptr);
   // The node stops reading the camera. Its stored results are still fetched.
@@ -177,8 +177,8 @@ class SiteStreams {
   void wake_source_nodes();
   // Advances what may be acknowledged. False while no more of its results are to be fetched.
   bool secure(Stream& stream, std::uint64_t secured) const;
-  Poll next_poll(std::size_t node, bool has_cursor);
-  static void fit_to_node(Poll& poll, const Site& at, const Peer& peer);
+  Poll next_poll(std::size_t node);
+  static void fit_to_site(Poll& poll, const Site& at);
   void note_lost(Stream& stream, std::uint64_t count, std::string why);
   static void log_lost(Stream& stream);
   // A node keeps a sensor's command and its readings only for a stream that exists, so an edit's successor must take them first.
@@ -198,7 +198,7 @@ class SiteStreams {
   bool say_wish(std::size_t node, ClusterClient& client, const Sha256& id, Stream& stream);
   // False: the node has none of them, and so does not wait for results.
   Result<bool> read(std::size_t node, ClusterClient& client, const CancelToken& news);
-  void wait_for_sinks(std::size_t node, bool has_cursor, const CancelToken& news);
+  void wait_for_sinks(std::size_t node, const CancelToken& news);
   void take(Stream& stream, std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload);
   std::unique_ptr<ClusterClient> client_at(std::size_t node) const;
   std::shared_ptr<const Cluster> present_cluster() const;

@@ -4,21 +4,12 @@
 
 #include "core/base/limits.h"
 #include "net/wire/link_messages.h"
-#include "net/wire/stream_changes.h"
 
 namespace tideline::fleet {
-namespace {
-
-// A node without wire::kCapQuietPolls does not end the poll at a takeover, so this is how late the previous leader may learn of
-// it.
-constexpr std::uint32_t kOldNodeHoldMs = 4'000;
-
-}  // namespace
 
 Result<std::unique_ptr<StatusPoll>> StatusPoll::start(std::shared_ptr<Peer> peer, const Patience& patience) {
   std::unique_ptr<StatusPoll> poll(new StatusPoll(std::move(peer)));
-  TIDELINE_TRY(Peer::Line line, poll->peer_->open_line(patience));
-  poll->channel_ = std::move(line.channel);
+  TIDELINE_TRY(poll->channel_, poll->peer_->open_line(patience));
   TIDELINE_CHECK_OK(poll->request());
   return poll;
 }
@@ -28,9 +19,8 @@ StatusPoll::~StatusPoll() {
 }
 
 Status StatusPoll::request() {
-  const std::uint32_t hold_ms = peer_->knows(wire::kCapQuietPolls) ? wire::kWatchHoldMsMax : kOldNodeHoldMs;
-  overdue_at_ = deadline_in(std::chrono::milliseconds(hold_ms) + limits::kTransferTimeout);
-  return channel_->send(++id_, wire::WatchStatus{hold_ms}, deadline_in(limits::kConnectTimeout));
+  overdue_at_ = deadline_in(std::chrono::milliseconds(wire::kWatchHoldMsMax) + limits::kTransferTimeout);
+  return channel_->send(++id_, wire::WatchStatus{wire::kWatchHoldMsMax}, deadline_in(limits::kConnectTimeout));
 }
 
 Result<std::optional<wire::NodeStatus>> StatusPoll::take() {

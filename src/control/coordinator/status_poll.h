@@ -12,7 +12,7 @@ namespace tideline::fleet {
 
 class StatusPoll {
  public:
-  // Opens a connection. The first response comes at once. REQUIRES: the peer has wire::kCapSharedControl.
+  // Opens a connection. The first response comes at once.
   static Result<std::unique_ptr<StatusPoll>> start(std::shared_ptr<Peer> peer, const Patience& patience);
   ~StatusPoll();
   StatusPoll(const StatusPoll&) = delete;

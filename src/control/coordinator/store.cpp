@@ -30,7 +30,7 @@ constexpr sqlite::Format kStateFormat{
         " failed INTEGER NOT NULL, latencies TEXT NOT NULL);",
     .sync_commits = true};
 
-// Added within version 1; earlier releases leave them alone. They are created by the first save and not by open(), so that an
+// A file of version 1 may lack these. They are created by the first save and not by open(), so that an
 // older file opens on a full disk.
 constexpr const char* kLaterTables =
     "CREATE TABLE IF NOT EXISTS owner (id INTEGER PRIMARY KEY CHECK (id = 1), name TEXT NOT NULL);"
@@ -60,8 +60,8 @@ Error state_error(const std::string& path, const Error& error) {
               fmt::format("another coordinator is using the state file {}: stop it with `tideline fleet down`", path)};
     case ErrorCode::kNotFound: return error;
     default:
-      return {ErrorCode::kInvalidArgument,
-              fmt::format("{}; it is not a fleet state file: choose another file with --state", error.message)};
+      return with_fix({ErrorCode::kInvalidArgument, error.message},
+                      "it is not a fleet state file: choose another file with --state");
   }
 }
 
@@ -116,7 +116,7 @@ Status read_state(sqlite::Database& database, StoredFleet& fleet) {
        [&](SQLite::Statement& row) { fleet.streams[row.getColumn(0).getString()].node = row.getColumn(1).getString(); });
   read("stream_results", "SELECT * FROM stream_results", [&](SQLite::Statement& row) {
     const auto stream = fleet.streams.find(row.getColumn(0).getString());
-    // An earlier release may have ended it.
+    // The file may still have this row for a stream that has ended.
     if (stream == fleet.streams.end()) return;
     stream->second = {.node = stream->second.node,
                       .task = row.getColumn(1).getString(),

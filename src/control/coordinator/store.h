@@ -57,7 +57,7 @@ struct StoredTask {
   TaskCounters counters;
   std::string model_sha256 = {};             // model_key() of the model that the latencies were measured with; empty: unknown
   std::vector<std::string> tile_nodes = {};  // that computed its tiles when it last ran
-  std::vector<StoredRoute> routes = {};      // where it last ran otherwise. `blocks` wins: earlier releases write only that
+  std::vector<StoredRoute> routes = {};      // where it last ran otherwise. `blocks` wins: a file may have only that
   PolicyVerdict verdict = {};
   bool operator==(const StoredTask&) const = default;
 };
@@ -69,7 +69,7 @@ struct SinkCounters {
   bool operator==(const SinkCounters&) const = default;
 };
 
-// A stream that a node may be running. Earlier releases stored its node alone.
+// A stream that a node may be running. A state file may have its node alone.
 struct StoredStream {
   std::string node;
   std::string task = {};

@@ -1,4 +1,4 @@
-// A task's placement in the state file, which names nodes and must stay readable for earlier releases. Pure functions.
+// A task's placement in the state file, which names nodes. Pure functions.
 #pragma once
 
 #include <optional>

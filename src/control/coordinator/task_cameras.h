@@ -49,8 +49,6 @@ class TaskCameras {
   // Whether nodes read and answer them also when nobody here is left.
   virtual bool go_on_alone() const = 0;
   virtual FrameCounts counts() const = 0;
-  // False once a node has turned out to be too old to name the variant of a result.
-  virtual bool can_run_variants() const { return true; }
   // What the model's gates have answered, by position in its gates; empty: it has none.
   virtual std::vector<GateCount> gates() const = 0;
   // Settings of the task that are not in effect, with the reason; one line each.

@@ -37,7 +37,9 @@ namespace tideline::fleet {
 namespace {
 
 Status fetch_fleet_models(const TaskCaller& caller, Fleet& fleet) {
-  for (FleetModel& model : fleet.models) TIDELINE_CHECK_OK(hub::resolve_in_place(model.file, caller.control));
+  for (FleetModel& model : fleet.models)
+    if (const Status fetched = hub::resolve_in_place(model.file, caller.control); !fetched)
+      return in_model_files(fetched.error(), model);
   return {};
 }
 
@@ -48,7 +50,7 @@ Result<std::vector<FoundConfig>> infer_configs(const TaskCaller& caller, Fleet& 
     FleetModel& model = fleet.models[m];
     if (!model.config.empty() || model.is_private) continue;
     if (const Status used = check_noise_is_used(model.file, model.config); !used)
-      return with_context(used.error(), fmt::format("model '{}'", model.name));
+      return in_model_files(with_context(used.error(), fmt::format("model '{}'", model.name)), model);
     const std::string photo = first_image(model.input);
     const bool has_cameras = std::ranges::any_of(fleet.tasks, [&](const FleetTask& task) {
       return task.model == m && task.frames.kind != FrameOrigin::Kind::kModel && !task.frames.has_readings();
@@ -56,7 +58,9 @@ Result<std::vector<FoundConfig>> infer_configs(const TaskCaller& caller, Fleet& 
     // A model with an array as its sample takes arrays, which need no model.yaml.
     if (photo.empty() && (!has_cameras || (!model.input.empty() && is_array_file(model.input)))) continue;
     ModelArguments named{.model = model.file};
-    TIDELINE_TRY(found.emplace_back(), FoundConfig::for_pictures(caller, named, photo));
+    auto config = FoundConfig::for_pictures(caller, named, photo);
+    if (!config) return in_model_files(config.error(), model);
+    found.push_back(std::move(*config));
     model.config = named.config;
   }
   return found;

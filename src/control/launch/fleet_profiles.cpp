@@ -63,7 +63,12 @@ Status go_on_without(const TaskCaller& caller, Fleet& fleet, std::size_t node, c
   if (found.is_deferred) {
     caller.note(fmt::format("starting without node '{}', which gets {} in the background", name, model));
   } else if (is_start && is_offline(error)) {
-    caller.note(fmt::format("node '{}' is unreachable and has no profile of {}; starting without it", name, model));
+    if (error.reason == ErrorReason::kOtherVersion) {
+      pending.failures.emplace(node, error);
+      caller.note(fmt::format("starting without node '{}': {}", name, printable(error.message, 800)));
+    } else {
+      caller.note(fmt::format("node '{}' is unreachable and has no profile of {}; starting without it", name, model));
+    }
     if (is_awaited) pending.needed_nodes.push_back(node);
   } else {
     const auto can_do_without = [&](FleetTask task) {
@@ -137,7 +142,7 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
         profiling == Profiling::kLocal || model.is_private
             ? local_profiles(fleet.cluster, nodes, loaded, options, announced(caller, model.name))
             : site_profiles(reached, nodes, arguments_of(model), loaded, *transport, first, announced(caller, model.name)));
-    scale_deferred_profiles(fleet, m, loaded, nodes, *transport, caller.control.cancel, found);
+    scale_deferred_profiles(fleet, m, loaded, nodes, found);
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const std::string& name = fleet.cluster.nodes[nodes[i]].name;
       const bool is_skipped = reached.nodes[nodes[i]].host != responding.nodes[nodes[i]].host;

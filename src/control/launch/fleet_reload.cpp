@@ -1,7 +1,5 @@
 #include "control/launch/fleet_reload.h"
 
-#include <algorithm>
-#include <array>
 #include <filesystem>
 #include <optional>
 #include <utility>
@@ -18,53 +16,33 @@
 namespace tideline::fleet {
 namespace {
 
-// Keys of the fleet file whose values errors quote.
-constexpr std::array<std::string_view, 16> kQuotedKeys{
-    "cluster", "file", "config",        "input",      "profiles", "frames", "listen",      "pictures",
-    "mqtt",    "post", "password_file", "token_file", "ca_file",  "url",    "certificate", "key"};
-
-struct QuotedValue {
+struct NamingValue {
   std::optional<YamlNode> node;
-  std::pair<bool, std::size_t> rank;  // a path or an address comes before a name, and then the longer one
+  std::size_t length = 0;
 };
 
-void find_quoted(const YamlNode& node, std::string_view key, const std::string& message, QuotedValue& best) {
+// Finds the value that names `path`. The fleet's folder may have been put before it, so the longest ending counts.
+void find_naming_value(const YamlNode& node, const std::string& path, NamingValue& best) {
   if (const auto map = node.map()) {
-    for (const auto& [name, value] : map->entries()) find_quoted(value, key == "profiles" ? key : name, message, best);
+    for (const auto& [key, value] : map->entries())
+      if (key != "name") find_naming_value(value, path, best);
   } else if (const auto list = node.list()) {
-    for (const YamlNode& item : *list) find_quoted(item, key, message, best);
-  } else if (const auto text = node.text(); text && !text->empty()) {
-    const bool is_path = std::ranges::find(kQuotedKeys, key) != kQuotedKeys.end();
-    const std::string quoted = is_path ? *text : fmt::format("'{}'", *text);
-    const std::pair rank(is_path, quoted.size());
-    if ((is_path || key == "name") && message.find(quoted) != std::string::npos && rank > best.rank) best = {node, rank};
+    for (const YamlNode& item : *list) find_naming_value(item, path, best);
+  } else if (const auto text = node.text(); text && text->size() > best.length) {
+    if (path == *text || path.ends_with("/" + *text)) best = {node, text->size()};
   }
 }
 
-// Whether the message has "FILE:LINE:COLUMN: ".
-bool has_position(std::string_view message) {
-  for (std::size_t end = message.find(": "); end != std::string_view::npos; end = message.find(": ", end + 1)) {
-    std::string_view rest = message.substr(0, end);
-    const auto strip_number = [&] {
-      const std::size_t colon = rest.find_last_not_of("0123456789");
-      if (colon == std::string_view::npos || colon + 1 == rest.size() || rest[colon] != ':') return false;
-      rest = rest.substr(0, colon);
-      return true;
-    };
-    const bool has_column = strip_number();
-    if (has_column && strip_number()) return true;
-  }
-  return false;
-}
-
-// Errors of models, cameras and sinks arise long after parsing. They get the position of the value that they quote.
+// Errors of models, cameras and sinks arise long after parsing. Their place is the file or source as a whole, and becomes the
+// line of the fleet file that names it.
 Error with_position(Error error, const std::string& file) {
-  if (error.code == ErrorCode::kCancelled || has_position(error.message)) return error;
-  QuotedValue best;
-  if (const auto text = read_file(file, limits::kYamlFileBytesMax))
-    if (const auto root = parse_yaml(*text, file)) find_quoted(*root, "", error.message, best);
-  error.message = best.node ? best.node->error(error.message).message : fmt::format("{}: {}", file, error.message);
-  return error;
+  if (error.code == ErrorCode::kCancelled || (error.place && error.place->line > 0)) return error;
+  NamingValue best;
+  if (const auto faulty = std::exchange(error.place, std::nullopt))
+    if (const auto text = read_file(file, limits::kYamlFileBytesMax))
+      if (const auto root = parse_yaml(*text, file)) find_naming_value(*root, faulty->file, best);
+  const std::optional<FilePlace> place = best.node ? best.node->error("").place : std::nullopt;
+  return with_place(std::move(error), place.value_or(FilePlace{file}));
 }
 
 }  // namespace

@@ -29,7 +29,7 @@ using Texts = std::map<std::string, std::string>;
 
 // The content of kSettingsFile.
 struct Settings {
-  std::int64_t version = 2;        // A folder of version 1 stays so until it needs a later key, because 1.0.0 refuses those.
+  std::int64_t version = 2;        // A stored folder of version 1 stays so until it needs a key of version 2.
   std::string own_node = {};       // empty: the user starts all nodes
   Texts dashboard = {};            // defaults of its options, by flag without dashes
   double deadline_s = 0;           // as `watch` last wrote it. Tasks with another one have been edited

@@ -238,8 +238,11 @@ std::string FolderEdit::staged(const std::string& path) const {
 
 Error FolderEdit::with_final_paths(Error error) const {
   if (!has_changes()) return error;
-  for (const fs::path& part : {fs::path(kStagedFiles), kStagedRoot / from_root(folder_)})
-    error.message = without_path_part(error.message, fmt::format("/{}/{}", stage_, part.string()));
+  for (const fs::path& part : {fs::path(kStagedFiles), kStagedRoot / from_root(folder_)}) {
+    const std::string staged = fmt::format("/{}/{}", stage_, part.string());
+    for (std::string* text : {&error.message, &error.cause, &error.fix}) *text = without_path_part(*text, staged);
+    if (error.place) error.place->file = without_path_part(error.place->file, staged);
+  }
   return error;
 }
 

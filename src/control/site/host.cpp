@@ -9,6 +9,7 @@
 #include "control/site/folder_edit.h"
 #include "core/base/address.h"
 #include "core/base/backoff.h"
+#include "core/base/error_reason.h"
 #include "core/base/log.h"
 #include "core/base/name.h"
 #include "core/platform/files.h"
@@ -38,11 +39,15 @@ void limit_node_log(const std::string& file) {
   std::filesystem::resize_file(file, 0, error);
 }
 
-bool is_listening(const Node& node, const CancelToken& cancel) {
+// A node of another version is an error, since a new node would silently run without its cameras and results.
+Result<bool> is_listening(const Node& node, const CancelToken& cancel) {
   const auto transport = make_tcp_transport({});
-  const Survey survey = survey_cluster(*transport, {.nodes = {node}, .links = {}}, SurveyScope::kNodes, cancel);
+  const Cluster alone{.nodes = {node}, .links = {}};
+  const Survey survey = survey_cluster(*transport, alone, SurveyScope::kNodes, cancel);
   const std::optional<NodeReply>& reply = survey.nodes.front().reply;
-  return reply && reply->status.name == node.name;
+  if (reply) return reply->status.name == node.name;
+  if (Error error = survey.error(alone, 0); error.reason == ErrorReason::kOtherVersion) return error;
+  return false;
 }
 
 }  // namespace
@@ -129,7 +134,9 @@ Result<fleet::Fleet> Host::load_fleet(const CancelToken& cancel, const FolderEdi
   if (fleet.is_local && credentials_) return Error{ErrorCode::kInvalidArgument, "--trust needs a `cluster` in the fleet file"};
   const Node* const wanted = fleet.is_local ? &fleet.cluster.nodes.front() : own_node_in(fleet.cluster, settings_);
   if (!std::exchange(has_loaded_, true) && wanted != nullptr) {
-    uses_running_node_ = may_use_running_node_ && !fleet.is_local && !credentials_ && is_listening(*wanted, cancel);
+    if (may_use_running_node_ && !fleet.is_local && !credentials_) {
+      TIDELINE_TRY(uses_running_node_, is_listening(*wanted, cancel));
+    }
     if (uses_running_node_)
       log(LogLevel::kInfo, "using the node '" + wanted->name + "' that listens at " + kOwnNodeAddress);
     else

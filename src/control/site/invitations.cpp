@@ -8,6 +8,7 @@
 #include "control/site/host.h"
 #include "control/site/invitation_ledger.h"
 #include "control/site/members.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
@@ -110,7 +111,7 @@ Status move_invited(const std::string& folder, const std::string& cluster_file, 
                     const CancelToken& cancel) {
   TIDELINE_TRY(const auto credentials, trust::Credentials::open(path_in(folder, kCoordinatorTrust)));
   Status moved = move_member(credentials, cluster_file, member.name, address, cancel);
-  if (moved || cancel.cancelled()) return moved;
+  if (moved || cancel.cancelled() || moved.error().reason == ErrorReason::kOtherVersion) return moved;
   return Error{ErrorCode::kInvalidArgument,
                fmt::format("the cluster file has '{}' at {}, and it cannot be moved to {} ({}): start it at that address, edit "
                            "the file, or choose another name",

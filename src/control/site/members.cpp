@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "control/site/yaml_lists.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/platform/files.h"
@@ -60,7 +61,8 @@ Result<bool> follow_member(const std::shared_ptr<trust::Credentials>& credential
   const Address stored{cluster.nodes[index].host, cluster.nodes[index].port}, seen{host, stored.port};
   if (stored == seen || !authority::is_ip_address(stored.host) || is_loopback(stored) != is_loopback(seen)) return false;
   // Behind NAT, or with several interfaces, a node connects from another address than the one that it is called at.
-  if (authenticate_node(credentials, name, stored, cancel)) return false;
+  const Status there = authenticate_node(credentials, name, stored, cancel);
+  if (there || there.error().reason == ErrorReason::kOtherVersion) return false;
   TIDELINE_CHECK_OK(move_member(credentials, cluster_file, name, seen, cancel));
   log(LogLevel::kWarning, fmt::format("node '{}' has moved from {} to {}", name, to_string(stored), to_string(seen)));
   return true;

@@ -1,6 +1,7 @@
 #include "control/tasks/fleet_models.h"
 
 #include <algorithm>
+#include <filesystem>
 
 #include <fmt/format.h>
 
@@ -27,6 +28,16 @@ bool keeps_input(const Fleet& fleet, const FleetTask& task) {
 
 }  // namespace
 
+Error in_model_files(Error error, const FleetModel& model) {
+  const auto is_missing = [](const std::string& path) {
+    std::error_code unknown;
+    return !path.empty() && !std::filesystem::exists(path, unknown);
+  };
+  if (!error.place)
+    error.place = FilePlace{is_missing(model.config) ? model.config : is_missing(model.input) ? model.input : model.file};
+  return error;
+}
+
 Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const Control& control,
                                   std::span<const Profile* const> profiles) {
   const FleetModel& model = fleet.models[number];
@@ -49,13 +60,13 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
   if (!read) {
     Error error = std::move(read).error();
     if (error.reason == ErrorReason::kSampleMissing)
-      error.message = fmt::format("model '{}' needs a sample image: name one as its `input`", model.name);
+      error = {error.code, fmt::format("model '{}' needs a sample image: name one as its `input`", model.name)};
     else if (!model.variant.empty())
       error = with_context(std::move(error),
                            fmt::format("variant '{}' ({}) must load with the inputs, outputs and `config` of model '{}'",
                                        model.variant, model.file, fleet.models[model.full_model].name));
     error.reason = ErrorReason::kModelUnusable;
-    return error;
+    return in_model_files(std::move(error), model);
   }
   LoadedModel loaded = std::move(read).value();
   loaded.variant = model.variant;

@@ -14,6 +14,9 @@
 
 namespace tideline::fleet {
 
+// An error of loading that has no place yet gets the model's file, or its missing `config` or `input`. The message stays.
+Error in_model_files(Error error, const FleetModel& model);
+
 // What a model of the fleet is loaded from.
 inline ModelArguments arguments_of(const FleetModel& model) {
   return {.model = model.file, .config = model.config, .input = model.input, .variant = model.is_fitted ? "" : model.variant};

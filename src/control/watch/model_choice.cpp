@@ -37,11 +37,8 @@ Result<hub::ResolvedModel> fetch_default_detector(const Control& control) {
   auto model = hub::resolve_model(kDefaultDetector, control);
   if (!model && model.error().code == ErrorCode::kCancelled) return model;
   if (!model)
-    return Error{model.error().code,
-                 fmt::format("cannot get the default detector: {}. Without the hub, copy an ONNX detector to this "
-                             "machine and name it first: tideline watch FILE.onnx SOURCE",
-                             model.error().message),
-                 model.error().reason};
+    return with_fix(with_context(model.error(), "cannot get the default detector"),
+                    "without the hub, copy an ONNX detector to this machine and name it first: tideline watch FILE.onnx SOURCE");
   const std::string expected = default_detector_sha256();
   TIDELINE_TRY(const std::string bytes, read_file(model->file, kDefaultDetectorBytesMax));
   if (const std::string found = sha256(bytes).hex(); found != expected)

@@ -28,7 +28,7 @@ constexpr std::size_t kTransfersKept = 8, kMeasurementsKept = 64;
 
 // The following are in switch intervals. A fade of a mobile link is over before a plan could follow it.
 constexpr double kLastingIntervals = 12;
-// For a lane without which a task has no route, and whose queue knows no deadlines: a link, or a server of an earlier release.
+// For a lane without which a task has no route, and whose queue cannot help it: a link, or an idle gateway that is too slow.
 constexpr double kUnbridgedIntervals = 2;
 constexpr double kPauseIntervals = 2;
 // The memory of an engine's running mean, and the time in which a hiccup of its host has left that mean.

@@ -94,7 +94,7 @@ std::string slow_line(const WantedFleet& wanted, const SiteSpeed& speed, const M
   std::set<SiteResource> named;
   for (const TaskRoute& route : task.assigned.plan.routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {
-      // A link carries few results if its nodes compute few, and a full server of an earlier release leaves its data unread.
+      // A link carries few results if its nodes compute few.
       const SlowNodes& slow = speed.slow_nodes();
       const bool is_innocent = resource.is_link() &&
                                (slow.is_overloaded(route.server) ||

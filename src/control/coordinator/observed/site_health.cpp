@@ -93,15 +93,9 @@ void SiteHealth::note_silent_nodes() {
   }
 }
 
-bool SiteHealth::runs_late_frames(const FleetTask& task, const TaskRoute& route) const {
-  const auto is_old = [&](std::size_t node) { return !watch_->knows(node, wire::kCapUrgency); };
-  return route.server != route.gateway &&
-         (is_old(route.server) || is_old(route.gateway) || is_old(task.sources[route.source].node));
-}
-
 std::vector<SilentNode> SiteHealth::silent_nodes() const {
   std::vector<SilentNode> nodes;
-  for (const auto& [node, silent] : silent_) nodes.emplace_back(silent).denial = watch_->denial(node);
+  for (const auto& [node, silent] : silent_) nodes.emplace_back(silent).refusal = watch_->refusal(node);
   return nodes;
 }
 

@@ -33,8 +33,6 @@ class SiteHealth {
   bool update();
   const NodesSeen& seen() const { return seen_; }
   std::vector<SilentNode> silent_nodes() const;
-  // Whether the route has a server that learns no deadlines, because a node of an earlier release is on it.
-  bool runs_late_frames(const FleetTask& task, const TaskRoute& route) const;
   NodeWatch& probes() const { return *watch_; }
   // Results count as responses to probes.
   const std::shared_ptr<ResultTimes>& result_times() const { return result_times_; }

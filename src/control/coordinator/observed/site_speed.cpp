@@ -220,8 +220,7 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
       if (!resource.is_link()) {
         if (resource.to == route.server && !lane.runs_late_frames)
           lane.runs_late_frames =
-              health_.runs_late_frames(task.task, route) ||
-              (!task.has_second_route() && is_late_on_idle_gateway(facts(), task, route, slowdown_of(route.gateway)));
+              !task.has_second_route() && is_late_on_idle_gateway(facts(), task, route, slowdown_of(route.gateway));
         continue;
       }
       // A busy server also reads slowly, which a link's echoes cannot tell from a narrow link.
@@ -229,10 +228,7 @@ bool SiteSpeed::add_shortfall(const ManagedTask& task, SiteReport& report) {
       const std::optional<bool> is_delayed = has_stalled ? std::nullopt : traffic.is_delayed_by(resource);
       const bool is_cause = (is_late && is_delayed.value_or(is_unexplained)) ||
                             (stays_on_standby && resource.to == route.server && (is_unexplained || is_delayed.value_or(false)));
-      // An earlier release's full server leaves requests unread, and that wait shows in the link's timings.
-      const auto server = slow_nodes_.is_overloaded(route.server) ? health_.probes().status(route.server) : std::nullopt;
-      const bool is_behind_backlog = server && resource.to == route.server && 1e-6 * server->load_ppm >= kFullLoad;
-      lane.is_blamed = lane.is_blamed || (is_cause && !is_behind_backlog);
+      lane.is_blamed = lane.is_blamed || is_cause;
       probe_sources_[resource] = task.task.sources[route.source].node;
     }
   return has_stalled || (stays_on_standby && detour->length >= kStallFactor * task.task.deadline);

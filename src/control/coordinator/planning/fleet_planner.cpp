@@ -82,8 +82,15 @@ PlanningInput FleetPlanner::make_input() {
   });
 }
 
-bool FleetPlanner::runs_late_frames(const ManagedTask& task, const TaskPlacement& routes) const {
-  return std::ranges::any_of(routes, [&](const TaskRoute& route) { return health_.runs_late_frames(task.task, route); });
+Error FleetPlanner::with_other_version(Error cause, const FleetTask& task) const {
+  for (const std::size_t node : health_.seen().dead) {
+    std::optional<Error> refusal = health_.probes().refusal(node);
+    if (!refusal || refusal->reason != ErrorReason::kOtherVersion) continue;
+    if (std::ranges::count(task.sources, node, &FleetSource::node) == 0 && !is_on_a_path(wanted_.fleet(), task, node)) continue;
+    refusal->code = cause.code;
+    return with_context(std::move(*refusal), cause.message);
+  }
+  return cause;
 }
 
 // Lowered tasks send more than their guarantees, which only a queue that knows deadlines turns into results.
@@ -92,7 +99,7 @@ bool FleetPlanner::shares_slow_server(const Outage& outage, const ManagedTask& t
   const auto has_slow_server = [&](const TaskRoute& route) {
     return route.server != route.gateway && outage.slow.contains(SiteResource::engine(route.server));
   };
-  return std::ranges::any_of(routes, has_slow_server) && !runs_late_frames(task, routes);
+  return std::ranges::any_of(routes, has_slow_server);
 }
 
 PlanningInput FleetPlanner::input_on(const Outage& outage, const StopTask& stop_task) {
@@ -111,10 +118,6 @@ PlanningInput FleetPlanner::input_on(const Outage& outage, const StopTask& stop_
     }
     update_avoided_nodes(input.fleet, profiles, task);
     FleetTask least = task.task;
-    if (task.io.cameras && !task.io.cameras->can_run_variants()) {
-      least.min_accuracy.reset();
-      if (!assigned.plan.variant.empty()) assigned.place.reset();
-    }
     FleetTask asked = with_variant(whole, least, assigned.place ? assigned.plan.variant : "");
     if (assigned.place) {
       asked.rate_hz *= assigned.rate_share;
@@ -129,12 +132,11 @@ PlanningInput FleetPlanner::input_on(const Outage& outage, const StopTask& stop_
     bool& is_known = is_possible[{kind_of(least), least.min_accuracy}];
     if (auto stop = is_known ? std::nullopt : what_stops(whole, input.fleet, profiles, outage, least)) {
       if (!loss_of(whole, outage, least).empty() && !is_down(task, outage)) stop->is_outage = false;
-      if (least.min_accuracy != task.task.min_accuracy)
-        stop->error.message += "; the node that reads its camera is too old to run variants: update it";
       if (const std::string unavailable = unavailable_text(task); !unavailable.empty())
         stop = {.is_outage = true,
                 .error = {ErrorCode::kInfeasible,
                           task.task.avoided.empty() ? unavailable : unavailable + "; without it: " + stop->error.message}};
+      if (stop->is_outage) stop->error = with_other_version(std::move(stop->error), task.task);
       stop_task(task, std::move(*stop), needs_more_servers(input.fleet, profiles, least));
       continue;
     }
@@ -224,9 +226,7 @@ bool FleetPlanner::gains_from(const Outage& proposal) {
   std::vector<RateChange> changes;
   const auto add_change = [&](const ManagedTask& task, double guaranteed) {
     if (!task.assigned.place || (guaranteed <= 0 && task.assigned.is_unreserved)) return;
-    // The queue of such a server only grows, so the results since the slowdown began will not last.
-    const bool collapses = task.io.traffic->is_late() && runs_late_frames(task, task.assigned.plan.routes);
-    changes.push_back({task.task.priority, collapses ? 0 : achieved_share(task, now()).value_or(0), guaranteed});
+    changes.push_back({task.task.priority, achieved_share(task, now()).value_or(0), guaranteed});
   };
   const PlanningInput input = input_on(proposal, [&](const ManagedTask& task, const Stop&, bool) { add_change(task, 0); });
   const SearchOptions search = search_options();
@@ -372,9 +372,7 @@ bool FleetPlanner::keep_unreserved(ManagedTask& task) {
     if (is_share_refused(refusal.cause) && std::ranges::count(assigned.place->nodes, node) > 0 &&
         std::erase(planned.avoided, node) > 0)
       cause = fmt::format("others have reserved too much of node '{}'", wanted_.node_name(node));
-  if (!is_valid(facts.site, facts.profiles, planned, assigned.plan.routes) ||
-      (cause.empty() && runs_late_frames(task, assigned.plan.routes)))
-    return false;
+  if (!is_valid(facts.site, facts.profiles, planned, assigned.plan.routes)) return false;
   for (const TaskRoute& route : assigned.plan.routes)
     for (const SiteResource& resource : resources_on(task.task, route)) {
       // Nothing would hold it to a power budget, or keep its frames from filling a slow link.
@@ -457,7 +455,7 @@ bool FleetPlanner::avoid_refused_video(const TaskDeployer::Failure& failure) {
   if (!task.max_loss || !assigned.refused_video.learn(failure.error, assigned.plan.codec)) return false;
   assigned.refused_video.remove_from(task.lossy);
   log(LogLevel::kWarning,
-      fmt::format("task '{}' is planned without {}: {}", task.name, assigned.refused_video.name(), failure.error.message));
+      fmt::format("task '{}' is planned without H.264: {}", task.name, failure.error.message));
   plan_afresh(*failure.task);
   return true;
 }

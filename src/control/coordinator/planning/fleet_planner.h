@@ -73,7 +73,8 @@ class FleetPlanner {
   // Calls `stop` for the tasks that cannot run on that basis.
   PlanningInput input_on(const Outage& outage, const StopTask& stop);
   bool shares_slow_server(const Outage& outage, const ManagedTask& task) const;
-  bool runs_late_frames(const ManagedTask& task, const TaskPlacement& routes) const;
+  // `cause` of a task that is down, with the refusal of a node of another version that it could use.
+  Error with_other_version(Error cause, const FleetTask& task) const;
   bool fits_beside_other_callers(const Replanned& next, const Outage& proposal) const;
   bool gains_from(const Outage& proposal);
   // For a task that a plan leaves out. False: it has to stop, for another cause than slow or reserved nodes.

@@ -31,7 +31,6 @@ TEST(PlanGain, SitesGrowOnlyInProportionToTheirReservations) {
   EXPECT_TRUE(is_fair_share(1, 0.6, 0.6));
   EXPECT_TRUE(is_fair_share(0.5, 0.3, 0.6));
   EXPECT_FALSE(is_fair_share(0.6, 0.3, 0.6));
-  EXPECT_TRUE(is_fair_share(1, 0.6, 0)) << "an earlier release does not say";
 }
 
 }  // namespace

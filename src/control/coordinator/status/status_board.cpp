@@ -8,6 +8,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/error_reason.h"
+
 namespace tideline::fleet {
 namespace {
 
@@ -47,15 +49,21 @@ bool has_same_state(const TaskView& before, const TaskView& now) {
 }
 
 void announce_site(const FleetView& before, const FleetView& now, NewsQueue& news) {
-  const auto is_silent = [](const FleetView& view, const std::string& name) {
-    return std::ranges::count(view.silent, name, &SilentNode::name) > 0;
+  const auto has_other_version = [](const SilentNode& node) {
+    return node.refusal && node.refusal->reason == ErrorReason::kOtherVersion;
   };
-  for (const SilentNode& node : now.silent)
-    if (!is_silent(before, node.name))
+  for (const SilentNode& node : now.silent) {
+    const auto known = std::ranges::find(before.silent, node.name, &SilentNode::name);
+    if (has_other_version(node)) {
+      if (known == before.silent.end() || !has_other_version(*known)) news.add(node.refusal->message);
+    } else if (known == before.silent.end()) {
       news.add(fmt::format("node {} cannot be reached{}", node.name,
                            node.tasks.empty() ? "" : fmt::format("; it has {} tasks", node.tasks.size())));
+    }
+  }
   for (const SilentNode& node : before.silent)
-    if (!is_silent(now, node.name)) news.add(fmt::format("node {} is reachable again", node.name));
+    if (std::ranges::count(now.silent, node.name, &SilentNode::name) == 0)
+      news.add(fmt::format("node {} is reachable again", node.name));
   if (now.state_error != before.state_error)
     news.add(now.state_error.empty() ? "the state file is writable again" : now.state_error + "; continuing and retrying");
 }

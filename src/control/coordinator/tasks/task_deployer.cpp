@@ -61,7 +61,7 @@ struct DeployJob {
   std::optional<SourceTiming> timing;  // If it is empty, the runner is not started.
   std::shared_ptr<TaskTally> tally;
   std::vector<std::size_t> previous_nodes;
-  std::vector<std::size_t> booking_twice;  // those of them where the predecessor's share is in another account
+  bool keeps_accounts = false;  // Nodes then count the predecessor's share and the new one once.
 
   // Returns whether there was a predecessor.
   bool drain_predecessor() const {
@@ -73,7 +73,8 @@ struct DeployJob {
   bool is_predecessor_in_the_way(const Error& error) const {
     if (!attempt->predecessor || !lacks_capacity(error)) return false;
     const std::optional<std::size_t> node = failed_node(error, *change.cluster);
-    return !node || std::ranges::count(is_share_refused(error) ? booking_twice : previous_nodes, *node) > 0;
+    if (node && keeps_accounts && is_share_refused(error)) return false;
+    return !node || std::ranges::count(previous_nodes, *node) > 0;
   }
 
   Status install() const {
@@ -233,9 +234,7 @@ void TaskDeployer::deploy(ManagedTask& task, const lifecycle::State& before) {
   const bool uploads_slowly = !attempt->place.is_local && uploads_.is_slow(task);
   const SourceTiming timing{
       .number = task.number, .periodic = facts.site.periodic, .in_flight_max = in_flight_max_of(facts.site, facts.profiles)};
-  std::vector<std::size_t> booking_twice = run.deployed.nodes;
-  if (attempt->predecessor && attempt->predecessor->has_accounts_of(task.task, *inputs.loaded))
-    std::erase_if(booking_twice, [&](std::size_t node) { return health_.probes().knows(node, wire::kCapAccounts); });
+  const bool keeps_accounts = attempt->predecessor && attempt->predecessor->has_accounts_of(task.task, *inputs.loaded);
   // Requests finish sooner on the new nodes than behind the queue of a slow one, unless the model must cross a narrow link first.
   const DeployJob job{.attempt = attempt,
                       .setup = {.task = task.task,
@@ -261,7 +260,7 @@ void TaskDeployer::deploy(ManagedTask& task, const lifecycle::State& before) {
                       .timing = options.starts_sources ? std::optional(timing) : std::nullopt,
                       .tally = task.io.tally,
                       .previous_nodes = run.deployed.nodes,
-                      .booking_twice = std::move(booking_twice)};
+                      .keeps_accounts = keeps_accounts};
   const auto outcome = std::make_shared<std::promise<Status>>();
   attempt->result = outcome->get_future();
   // A deployment that uploads slowly must not delay the start or the fail-over of other tasks.

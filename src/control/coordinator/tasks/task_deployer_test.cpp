@@ -83,7 +83,7 @@ TEST_F(DeployerTest, AnUploadIsRetriedAfterAnOutageAndItsTaskRunsLocallyMeanwhil
 
 TEST_F(DeployerTest, OnlyTheRefusedTasksLeaveAServerAndThoseThatNeedItWait) {
   for (const char* name : {"door", "pinned", "urgent"})
-    host(name)->server_refusal = received_error(ErrorCode::kPermissionDenied, "node cloud: no");
+    host(name)->server_refusal = with_node({ErrorCode::kPermissionDenied, "node cloud: no"}, "cloud");
   start(camera("door", 0.2) + camera("yard", 0.2) +
         "  - {name: pinned, model: net, source: gw1, rate: 0.2/s, deadline: 2s, node: cloud, frames: {camera: p}}\n"
         "  - {name: urgent, model: net, source: gw1, rate: 0.2/s, deadline: 590ms, frames: {camera: u}}\n");
@@ -114,7 +114,8 @@ TEST_F(DeployerTest, AnEditWhoseShareIsRefusedKeepsTheWorkingRouteMeanwhile) {
   ManagedTask& door = task("door");
   door.run.predecessor = std::move(door.run.runner);
   door.run.life = {};
-  host("door")->server_refusal = received_error(ErrorCode::kOverloaded, "node cloud: cannot reserve 88 % of the engine");
+  host("door")->server_refusal =
+      Error{ErrorCode::kOverloaded, "node cloud: cannot reserve 88 % of the engine", ErrorReason::kShareRefused, "cloud"};
   parts_->deployer.assign(door, false);
   run(lifecycle::kRetryTime - 1s);
   EXPECT_TRUE(door.run.predecessor);

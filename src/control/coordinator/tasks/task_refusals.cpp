@@ -50,7 +50,7 @@ std::vector<std::size_t> TaskRefusals::suspects(const ManagedTask& task, const P
   };
   const std::optional<std::size_t> named = failed_node(error, wanted_.cluster());
   if (named && avoids(*named)) return {*named};
-  // A gateway that is full or too old, or this process, would fail without the servers too.
+  // A gateway that is full or lacks a feature, or this process, would fail without the servers too.
   if (error.code == ErrorCode::kOverloaded || (is_permanent(error) && error.reason != ErrorReason::kNextNotAllowed)) return {};
   std::vector<std::size_t> servers;
   for (const TaskRunner::SourcePlan& way : place.ways)

@@ -68,12 +68,16 @@ Result<std::vector<EditedTask>> prepare_tasks(FleetParts& parts, const FleetEdit
     if (edit.setup.is_site && task.present != nullptr && task.present->task.frames == next.frames &&
         !missing_recording(next).empty())
       continue;
-    if (auto feed = parts.io.prepare_input(edit.setup.fleet, next, *edit.models[next.model]))
+    auto feed = parts.io.prepare_input(edit.setup.fleet, next, *edit.models[next.model]);
+    if (feed) {
       task.feed = std::move(*feed);
-    else if (task.listed.spec.empty())
-      return feed.error();
-    else
+    } else if (task.listed.spec.empty()) {
+      Error error = std::move(feed).error();
+      if (!error.place && !next.frames.text.empty()) error.place = FilePlace{next.frames.text};
+      return error;
+    } else {
       task.listed.unfit = feed.error().message;
+    }
   }
   TIDELINE_CHECK_OK(reconfigure_publisher(parts.io.publisher(), edit.setup.fleet, fitting));
   return tasks;
