@@ -73,6 +73,7 @@ constexpr auto kReasonMeanings = std::to_array<Meaning<ErrorReason>>({
     {ErrorReason::kBrokerSilent, "broker_silent"},
     {ErrorReason::kCountersHidden, "counters_hidden"},
     {ErrorReason::kConflict, "conflict", 0, 409},
+    {ErrorReason::kZeroFeature, "zero_feature"},
 });
 
 // A number without a row, which only a cast can make, has the first row's meaning.

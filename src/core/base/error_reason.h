@@ -34,6 +34,7 @@ enum class ErrorReason : std::uint16_t {
   kBrokerSilent,      // The MQTT broker has not responded in time.
   kCountersHidden,    // The host has energy counters, but this user may not read them.
   kConflict,          // Another edit came first.
+  kZeroFeature,       // A device of a multi-view model has a feature that one bit cannot carry.
 };
 
 }  // namespace tideline

@@ -108,7 +108,7 @@ TEST_F(CodeStreamTest, ADamagedPacketIsRefusedAndEndsTheRun) {
   EXPECT_TRUE(is_gap(packet));
 }
 
-// Nodes of different releases must compute the same mean.
+// All nodes must compute the same mean.
 TEST(CodeStreamFormat, ThePredictionIsTheRoundedMeanWithThreeEighthsOfTheNewestCode) {
   const std::vector<std::int64_t> shape{4, 64};
   const TensorSpec spec{"", DType::kInt8, shape};

@@ -146,7 +146,7 @@ TEST(RangeCodec, TruncatedExtendedAndDamagedBodiesAreRefused) {
   EXPECT_FALSE(unpack_range(tensor.spec.shape, body, values));
 }
 
-// Nodes of different releases and processors must agree on every probability.
+// Nodes with different processors must agree on every probability.
 TEST(RangeCodec, TheFormatIsStable) {
   const Tensor tensor = patterned_map();
   ASSERT_EQ(used_packing(tensor), Packing::kRange);

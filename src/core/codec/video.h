@@ -36,7 +36,7 @@ constexpr bool is_scaled_video(const Codec& codec) {
   return quantiser_of(codec) != 0 || (codec.scheme == kScaledVideo && codec.packing == Packing::kNone && codec.quality >= 1 &&
                                       codec.quality <= kRateFactorMax);
 }
-// The codec for a stage that only decodes or forwards it. Both forms have the same packets, and 1.0.0 knows only "h264:CRF".
+// The codec for a stage that only decodes or forwards it. Both forms have the same packets; stored requests name this one.
 constexpr Codec as_received(const Codec& codec) {
   return quantiser_of(codec) == 0 ? codec : Codec{.scheme = kScaledVideo, .quality = quantiser_of(codec)};
 }

@@ -1,5 +1,5 @@
 // Home Assistant's history calls every quantity `state`, and training names that field after its entity. Such a model still reads
-// the key `state`. Its mark is the name of its input tensor, because 1.2.0 refuses new keys in model.yaml and in task programs.
+// the key `state`. Its mark is the name of its input tensor, which stored models and task programs keep.
 #pragma once
 
 #include <string_view>

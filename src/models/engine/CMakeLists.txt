@@ -12,5 +12,5 @@ tideline_library(engine
   PRIVATE tideline_engine_binary tideline_engine_lookup tideline_platform fmt::fmt onnxruntime onnx_proto nlohmann_json::nlohmann_json
           ${CMAKE_DL_LIBS})
 tideline_test(engine_test SOURCES engine_test.cpp probe_test.cpp segment_session_test.cpp watchdog_test.cpp
-                                  onnxruntime/arena_test.cpp
+                                  onnxruntime/arena_test.cpp onnxruntime/error_test.cpp
               DEPENDS tideline_engine tideline_input tideline_platform onnx_proto onnxruntime)

@@ -12,7 +12,6 @@
 namespace tideline {
 namespace {
 
-constexpr std::string_view kBeforeFix = ". Fix: ";
 constexpr std::string_view kSetupFolder = "third_party/devices";
 constexpr std::size_t kPathBytesShown = 400;
 
@@ -37,13 +36,7 @@ std::string setup_advice(std::string_view family) {
 }  // namespace
 
 Error unusable_device(std::string_view reason, std::string_view fix) {
-  return Error{ErrorCode::kUnsupported, fmt::format("{}{}{}", reason, kBeforeFix, fix)};
-}
-
-DeviceProblem problem_of(const Error& error) {
-  const std::size_t at = error.message.rfind(kBeforeFix);
-  if (at == std::string::npos) return {error.message, ""};
-  return {error.message.substr(0, at), error.message.substr(at + kBeforeFix.size())};
+  return with_fix({ErrorCode::kUnsupported, std::string(reason)}, fix);
 }
 
 Result<std::string> device_file(std::string_view family, std::string_view file) {

@@ -9,13 +9,8 @@
 
 namespace tideline {
 
-// kUnsupported, with the message "REASON. Fix: FIX".
+// kUnsupported, with that cause and fix.
 Error unusable_device(std::string_view reason, std::string_view fix);
-struct DeviceProblem {
-  std::string reason;
-  std::string fix;  // empty for an error that unusable_device() did not make
-};
-DeviceProblem problem_of(const Error& error);
 
 // The path of `file` in the folder `family` ("openvino") of $TIDELINE_DEVICES; without that variable, of the installation's
 // lib/tideline or the build tree's third_party/devices. unusable_device() if the file is missing.

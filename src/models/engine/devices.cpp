@@ -112,8 +112,7 @@ std::vector<DeviceReport> list_devices() {
       reports.push_back({.device = to_string(device), .usable = true, .engine = (*engine)->version()});
       continue;
     }
-    DeviceProblem problem = problem_of(engine.error());
-    reports.push_back({.device = to_string(device), .reason = std::move(problem.reason), .fix = std::move(problem.fix)});
+    reports.push_back({.device = to_string(device), .reason = cause_of(engine.error()), .fix = engine.error().fix});
   }
   return reports;
 }

@@ -10,7 +10,7 @@
 
 namespace tideline {
 
-// Callers of earlier releases give no maximum age (0); their results expire too.
+// Stored requests may have no maximum age (0); their results expire too.
 inline Nanos max_age_or_default(std::uint32_t max_age_ms) {
   return std::chrono::milliseconds(max_age_ms > 0 ? max_age_ms : kMaxAgeDefaultMs);
 }

@@ -447,7 +447,7 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   control.report({kReading, 2, kReadingSteps, "finding its cuts"});
   std::string width_note;
   TIDELINE_TRY(Chain chain, cut(model, options, arguments, width_note));
-  // Only now, so that blocks and hashes are those that stored plans and nodes of earlier releases have.
+  // Only now, so that blocks and hashes are those that stored plans have.
   TIDELINE_TRY(const bool had_false_sizes, open_false_sizes(*engine, model, values, control.cancel));
   if (had_false_sizes) {
     TIDELINE_TRY(chain, open_chain(model.graph(), std::move(chain)));
@@ -536,7 +536,7 @@ Result<LoadedModel> load_configured(Configured configured, const ModelArguments&
     return load(std::move(model), std::move(configured), arguments, control);
   Result<LoadedModel> loaded = load(std::move(model), configured, arguments, control);
   if (loaded && fits_known_chains(*loaded, arguments.known_chains)) return loaded;
-  // Up to 1.1.0, a constant's open dimensions were 1. Plans and profiles of that time need this, and so does a model that gives
+  // Stored plans and profiles may have 1 for a constant's open dimensions. They need this, and so does a model that gives
   // one name to unrelated dimensions.
   TIDELINE_CHECK_OK(control.check());
   TIDELINE_TRY(Model again, read_model(arguments.model, configured.model_options()));

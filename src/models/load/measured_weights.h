@@ -18,7 +18,7 @@ bool has_measured_weights(const Sha256& measured, const Sha256& in_use, const st
 // One that cannot be read a second time, such as a pipe, passes.
 Status check_measured_weights(const std::string& config, std::string_view what, const Sha256& in_use, const std::string& file);
 
-// For nodes, whose earlier releases refuse the key.
+// The text without that line.
 std::string without_measured_weights(const std::string& yaml);
 
 }  // namespace tideline

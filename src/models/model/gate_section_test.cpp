@@ -105,28 +105,5 @@ TEST(GateSection, OneSentenceSaysWhatIsWrong) {
   refused("{exit: e, entropy: 0.1}\n  - {exit: e, margin: 0.2}", "the gate 'e' appears twice");
 }
 
-// What is sent to nodes that know no gates.
-TEST(GateSection, AFileWithoutItsGatesHasTheSameExits) {
-  const auto exits_of = [](const std::string& yaml) {
-    const std::string text = without_gates(yaml);
-    const auto config = parse_model_config(text, "model.yaml");
-    EXPECT_TRUE(config) << text;
-    EXPECT_TRUE(config->gates.empty()) << text;
-    std::string names;
-    for (const ExitSection& exit : config->exits) names += exit.output + " ";
-    return names;
-  };
-  const std::string exits = "accuracy: 0.9\nexits:\n  - {output: a, accuracy: 0.5}\n";
-  const std::string shapes = "shapes:\n  x: [1, 3]\n";
-  EXPECT_EQ(exits_of(exits + "gates:\n  - {exit: a, entropy: 0.5}\n" + shapes), "a ");
-  EXPECT_EQ(exits_of("gates:\n- {exit: a, entropy: 0.5}\n# b too\n- {exit: 'b c', margin: 1}\n" + shapes), "a b c ");
-  EXPECT_EQ(exits_of("gates: [{filter: motion, least: 0.5}]\n" + shapes), "");
-  EXPECT_EQ(without_gates(exits + shapes), exits + shapes);
-  // Some of the exits among the others, and JSON: such a file stays what it is.
-  for (const std::string& yaml :
-       {exits + "gates: [{exit: b, entropy: 0.5}]\n", std::string(R"({"gates": [{"cache": "picture"}]})")})
-    EXPECT_EQ(without_gates(yaml), yaml);
-}
-
 }  // namespace
 }  // namespace tideline

@@ -143,7 +143,7 @@ Result<std::unique_ptr<Model::Impl>> make_impl(const ByteSource& bytes, std::str
   impl->name = printable(name, 255);
   impl->stored = bytes;
   if (const Status status = parse_into(*impl, folders, options); !status)
-    return Error{status.error().code, fmt::format("'{}': {}", impl->name, status.error().message)};
+    return with_context(status.error(), fmt::format("'{}'", impl->name));
   return impl;
 }
 
@@ -277,7 +277,7 @@ Status Model::fix_shapes(const std::map<std::string, std::vector<std::int64_t>>&
   if (const Status status =
           fix_inputs(*impl_->proto.mutable_graph(), {.shapes = shapes, .input = std::nullopt, .outputs = {}, .exits = {}});
       !status)
-    return Error{status.error().code, fmt::format("'{}': {}", impl_->name, status.error().message)};
+    return with_context(status.error(), fmt::format("'{}'", impl_->name));
   return build(*impl_);
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "core/base/first_release.h"
 #include "core/base/hash.h"
@@ -265,45 +264,13 @@ bool has_numeric_result(const ModelConfig& config) {
   return last == OutputKind::kSigmoid || last == OutputKind::kSoftmax || last == OutputKind::kThreshold;
 }
 
-std::string without_gates(std::string_view yaml) {
-  const auto config = parse_model_config(yaml, "");
-  if (!config || config->gates.empty()) return std::string(yaml);
-  std::string text;
-  bool is_gate = false;
-  for (const std::string& line : split(yaml, '\n')) {
-    // A list may stand as far left as its key.
-    const bool is_key = !line.empty() && std::string_view(" \t\r#-").find(line[0]) == std::string_view::npos;
-    if (is_key) is_gate = line.starts_with("gates:") || line.starts_with("exit_curve:");
-    if (!is_gate) text += line + "\n";
-  }
-  std::vector<ExitSection> exits = config->exits;
-  const auto has = [&](const std::string& output) {
-    return std::any_of(exits.begin(), exits.end(), [&](const ExitSection& exit) { return exit.output == output; });
-  };
-  for (const GateSection& gate : config->gates)
-    if (const auto* exit = std::get_if<ExitGate>(&gate); exit && !has(exit->output)) exits.push_back({exit->output, 1});
-  if (config->exits.empty() && !exits.empty()) {
-    if (!config->accuracy) text += "accuracy: 1\n";
-    text += "exits:\n";
-    for (const ExitSection& exit : exits)
-      text += fmt::format("  - {{output: {}, accuracy: 1}}\n", nlohmann::json(exit.output).dump());
-  }
-  const auto plain = parse_model_config(text, "");
-  return plain && plain->gates.empty() && plain->noise == config->noise && plain->exits.size() == exits.size()
-             ? text
-             : std::string(yaml);
-}
-
-namespace {
-
-// Without the list under the top-level `name`, which `list` holds once it is parsed.
-template <typename List>
-std::string without_list(std::string_view yaml, std::string_view name, List ModelConfig::*list) {
+std::string without_variants(std::string_view yaml) {
+  constexpr std::string_view kKey = "variants";
   // Each try parses the file; comments, labels and paths may hold the word and brackets any number of times.
   constexpr int kTriesMax = 16;
   auto config = parse_model_config(yaml, "");
-  if (!config || ((*config).*list).empty()) return std::string(yaml);
-  ((*config).*list).clear();
+  if (!config || config->variants.empty()) return std::string(yaml);
+  config->variants.clear();
   const auto is_the_rest = [&](const std::string& text) {
     const auto rest = parse_model_config(text, "");
     return rest && rest->variants == config->variants && rest->named_values == config->named_values &&
@@ -314,8 +281,8 @@ std::string without_list(std::string_view yaml, std::string_view name, List Mode
   };
   // A file of that list alone would become empty.
   if (const std::string nothing = "version: 1\n"; is_the_rest(nothing)) return nothing;
-  std::size_t at = yaml.find(name);
-  for (int keys = 0; at != std::string_view::npos && keys < kTriesMax; at = yaml.find(name, at + 1), ++keys) {
+  std::size_t at = yaml.find(kKey);
+  for (int keys = 0; at != std::string_view::npos && keys < kTriesMax; at = yaml.find(kKey, at + 1), ++keys) {
     const std::size_t key = at > 0 && (yaml[at - 1] == '"' || yaml[at - 1] == '\'') ? at - 1 : at;
     if (std::string text = without_block_entry(yaml, key); is_the_rest(text)) return text;
     std::size_t last = yaml.find(']', at);
@@ -323,14 +290,6 @@ std::string without_list(std::string_view yaml, std::string_view name, List Mode
       if (std::string text = without_flow_entry(yaml, key, last); is_the_rest(text)) return text;
   }
   return std::string(yaml);
-}
-
-}  // namespace
-
-std::string without_variants(std::string_view yaml) { return without_list(yaml, "variants", &ModelConfig::variants); }
-
-std::string without_values(std::string_view yaml) {
-  return without_list(without_list(yaml, "results", &ModelConfig::results), "values", &ModelConfig::named_values);
 }
 
 }  // namespace tideline

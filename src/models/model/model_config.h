@@ -63,12 +63,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
 // Whether its results are arrays, and neither classes, boxes nor text.
 bool has_numeric_result(const ModelConfig& config);
 
-// The same file for a program that knows no gates: without them, and with their exits among `exits`, so that the model has the
-// same blocks. Of a file that cannot be told apart by its lines (in braces, as JSON) and of one without gates: the text itself.
-std::string without_gates(std::string_view yaml);
-// The same file without `variants`, which nodes of earlier releases refuse. Any layout; a file without them is returned as it is.
+// The same file without `variants`. Any layout; a file without them is returned as it is.
 std::string without_variants(std::string_view yaml);
-// The same for `values` and `results`.
-std::string without_values(std::string_view yaml);
 
 }  // namespace tideline

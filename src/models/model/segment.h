@@ -6,8 +6,8 @@
 // The version is 1, or 2 if the ONNX model exceeds protobuf's limit of 2 GB. The encoding is the same.
 // header: {"first_block","last_block","input_section":{...}|null,"steps":[0,1,2],"inputs":[spec...],"outputs":[spec...],
 //          "output_steps":[...],"output_inputs":[name...]}, the last two only with output steps
-// A series or sound has "signal_section" and "signal_steps" (their number, from first_block on) beside empty "steps", so that
-// older nodes name the key that they lack. "bypassing" counts the state that output steps do not read.
+// A series or sound has "signal_section" and "signal_steps" (their number, from first_block on) beside empty "steps".
+// "bypassing" counts the state that output steps do not read.
 #pragma once
 
 #include <string>

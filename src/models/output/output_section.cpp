@@ -488,7 +488,7 @@ json write_prior(const PriorMap& prior) {
   return map;
 }
 
-// What older nodes do not know is there only when it is not as ever: a step that they know reads as it always did.
+// Stored segments and plans are known by these bytes, so a key with its default value is left out.
 json write_boxes(const OutputStep& step) {
   json fields{{"format", to_string(step.format)}, {"score", step.score}, {"candidates", step.candidates}};
   const bool is_finished = step.format == BoxFormat::kDetections;

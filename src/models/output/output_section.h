@@ -101,7 +101,7 @@ struct OutputSection {
 Result<OutputSection> read_output_section(const YamlNode& node);
 
 // Steps as the list of `steps` in JSON, for segment packages and identities, and back (hostile-safe).
-// Both leave out `score_margin`, which changes no result and which released nodes refuse.
+// Both leave out `score_margin`, which changes no result and is not part of stored identities.
 std::string write_output_steps(const std::vector<OutputStep>& steps);
 Result<std::vector<OutputStep>> parse_output_steps(std::string_view json);
 

@@ -15,7 +15,7 @@ namespace {
 
 // magic | u32 version | id | parts, each u64 length and bytes | SHA-256 of all before it
 constexpr std::string_view kPublicMagic = "TLPM", kWeightsMagic = "TLPW";
-// Version 2 of the public file has the scales as its last part. The weights file has not changed, so earlier nodes serve it.
+// Version 2 of the public file has the scales as its last part. The weights file has only version 1.
 constexpr std::uint32_t kFirstVersion = 1, kScalesVersion = 2;
 constexpr std::size_t kVersionAt = 4, kIdAt = 8, kHashBytes = sizeof(Sha256::bytes), kPartsAt = kIdAt + kHashBytes;
 constexpr std::size_t kPartsMax = twoparty::kGatesMax + 1;

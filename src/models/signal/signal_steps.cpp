@@ -59,7 +59,7 @@ Status check_clip_length(const SignalSection& section, std::uint64_t samples) {
 
 Result<Tensor> resample_step(const SignalSection& section, const TensorView& in) {
   auto clip = decode_wav(in.bytes, section.channel);
-  if (!clip) return Error{clip.error().code, clip.error().message};
+  if (!clip) return clip.error();
   if (clip->samples.empty()) return step_refusal(InputStep::kResample, "got a WAV file without samples");
   const std::uint64_t samples = clip->samples.size() * std::uint64_t{section.sound_rate()} / clip->rate;
   TIDELINE_CHECK_OK(check_clip_length(section, samples));

@@ -70,7 +70,7 @@ Handler handler_of(const Node& node) {
 }
 
 Error refusal(const Node& node, const Error& cause) {
-  return {cause.code, fmt::format("{} cannot run privately: {}", node_label(node), cause.message)};
+  return with_context(cause, fmt::format("{} cannot run privately", node_label(node)));
 }
 
 class GraphWalk {
@@ -173,7 +173,7 @@ class GraphWalk {
 Result<Lowered> lower(std::string_view onnx, std::span<const TensorSpec> inputs) {
   Sha256 unused;
   const Result<onnx::ModelProto> model = read_onnx(onnx, {}, unused);
-  if (!model) return Error{model.error().code, "the model cannot be read: " + model.error().message};
+  if (!model) return with_context(model.error(), "the model cannot be read");
   return GraphWalk(*model).run(inputs);
 }
 

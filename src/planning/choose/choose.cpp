@@ -236,7 +236,7 @@ Result<PlanResult> split_by(const PlanRequest& request, const std::string& plann
 }
 
 // The least latency of the plans that take as many frames as the stream has, or the most frames where none does.
-Result<PlanResult> keep_up(const PlanRequest& request, PlanResult fastest, double rate_per_s, std::vector<std::string>& notes) {
+Result<PlanResult> keep_up(const PlanRequest& request, PlanResult fastest, double rate_per_s, PlanInputs& inputs) {
   const double period_ms = 1e3 / rate_per_s;
   if (keeps(Objective::kPeriod, fastest.values.period_ms, period_ms)) return fastest;
   PlanRequest of_stream = request;
@@ -251,9 +251,10 @@ Result<PlanResult> keep_up(const PlanRequest& request, PlanResult fastest, doubl
     result = run_planner(of_stream, "auto");
   }
   if (!result || !(result->values.period_ms < fastest.values.period_ms)) return fastest;
-  notes.push_back(fmt::format("{}{:g} frames per second: this plan handles {:.3g}, the lowest-latency plan {:.3g}{}",
-                              kRateNoteStart, rate_per_s, 1e3 / result->values.period_ms, 1e3 / fastest.values.period_ms,
-                              is_too_much ? "; no plan reaches that rate" : ""));
+  inputs.notes.push_back(fmt::format("planned for {:g} frames per second: this plan handles {:.3g}, the lowest-latency plan {:.3g}{}",
+                                     rate_per_s, 1e3 / result->values.period_ms, 1e3 / fastest.values.period_ms,
+                                     is_too_much ? "; no plan reaches that rate" : ""));
+  inputs.cut_notes.push_back(inputs.notes.back());
   return result;
 }
 
@@ -300,7 +301,7 @@ Status plan_into(PlanAnswer& answer, const PlanChoice& choice, std::optional<Pla
       answer.profile().variants.empty() ? !answer.question.limits.any() : !answer.question.limits.of(Objective::kPeriod);
   const bool wants_least_latency = answer.question.objective == Objective::kLatency && may_add_period;
   if (choice.rate_per_s > 0 && choice.planner == "auto" && !choice.split && wants_least_latency) {
-    TIDELINE_TRY(result, keep_up(request, std::move(*result), choice.rate_per_s, answer.inputs.notes));
+    TIDELINE_TRY(result, keep_up(request, std::move(*result), choice.rate_per_s, answer.inputs));
   }
   take(std::move(*result), answer);
   // With forced tiles the codec is theirs.

@@ -6,7 +6,6 @@
 #include "core/base/device.h"
 #include "core/codec/codec.h"
 #include "core/codec/video.h"
-#include "planning/choose/fallback_video.h"
 #include "planning/plan/image_cuts.h"
 #include "planning/plan/plan.h"
 #include "planning/profile/profile.h"
@@ -36,7 +35,6 @@ void replace_lossy_codecs(const LossyOptions& lossy, double time_factor, double 
   });
   for (const LossyOption& option : lossy.options) {
     if (option.variant != profile.variant || !option.is_within_budget || option.cut >= profile.cuts.size()) continue;
-    if (is_unneeded_fallback(option, lossy)) continue;
     if (is_image_codec(option.codec))
       profile.codecs.push_back(profile_of_option(option, profile, time_factor, full_accuracy - profile.accuracy));
     // Also of a bottleneck, whose code is smaller for the profile's sample than for frames that it was not fitted to.

@@ -22,7 +22,7 @@ namespace {
 // Of the time and the progress, what all exits together get.
 constexpr double kExitsShare = 0.25;
 
-// Those of gates that have no accuracy have 1, as in the file that nodes get (without_gates()).
+// Those of gates that have no accuracy have 1.
 std::vector<std::pair<const Chain*, double>> exits_of(const LoadedModel& loaded) {
   std::vector<std::pair<const Chain*, double>> exits;
   for (const LoadedExit& exit : loaded.exits) exits.emplace_back(&exit.chain, exit.accuracy);
@@ -32,7 +32,7 @@ std::vector<std::pair<const Chain*, double>> exits_of(const LoadedModel& loaded)
   return exits;
 }
 
-// Added by the process that measures, not by its caller, who may be asking a node of an earlier release.
+// With the codecs that apply only to such a model, if the caller has asked for all the usual ones.
 MeasureOptions with_model_codecs(MeasureOptions options, const Chain& chain) {
   const auto has = [&](std::string_view name) {
     return std::find(options.codecs.begin(), options.codecs.end(), name) != options.codecs.end();

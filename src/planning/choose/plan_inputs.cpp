@@ -199,7 +199,7 @@ Status check_chain(const Cluster& cluster, const PlanInputArguments& arguments, 
   inputs.input_name = input_name_of(chain);
   if (auto hint = width_hint(loaded)) inputs.notes.push_back(std::move(*hint));
   for (const auto& each : inputs.profiles) {
-    // Profiles of earlier releases have other margins.
+    // Stored profiles may have other margins.
     if (loaded.model.graph().parameter_bytes >= kMarginFromBytes) estimate_memory(loaded.model.graph(), chain, *each);
     fit_to_input_size(loaded, *each, inputs.notes);
     check_exits(loaded, *each);

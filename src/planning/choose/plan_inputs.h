@@ -45,6 +45,7 @@ struct PlanInputs {
   std::vector<const Profile*> by_node;      // into `profiles`
   std::string input_name;                   // "the JPEG", "the input tensor"
   std::vector<std::string> notes;           // for people: what was assumed
+  std::vector<std::string> cut_notes;       // those of `notes` that no longer hold once tiles replace the cuts
   std::vector<std::string> made_up_inputs;  // inputs with made-up numbers when the profiles were measured
 
   std::vector<HostFactor> hosts_now;  // of arguments.compares_host; empty: nothing was to be compared

@@ -2,22 +2,19 @@
 
 #include <vector>
 
-#include "planning/choose/fallback_video.h"
+#include "core/codec/video.h"
+#include "planning/choose/lossy_options.h"
 
 namespace tideline {
 
-bool RefusedVideo::rules_out(std::string_view codec) const {
-  return kind_ == Kind::kAll ? names_scaled_video(codec) : kind_ == Kind::kQuantised && names_quantised_video(codec);
-}
-
 bool RefusedVideo::learn(const Error& failure, std::string_view codec) {
-  if (failure.code != ErrorCode::kUnsupported || !names_scaled_video(codec) || rules_out(codec)) return false;
-  kind_ = names_quantised_video(codec) ? Kind::kQuantised : Kind::kAll;
+  if (is_refused_ || failure.code != ErrorCode::kUnsupported || !names_scaled_video(codec)) return false;
+  is_refused_ = true;
   return true;
 }
 
 void RefusedVideo::remove_from(LossyOptions& lossy) const {
-  std::erase_if(lossy.options, [&](const LossyOption& option) { return rules_out(option.codec); });
+  if (is_refused_) std::erase_if(lossy.options, [](const LossyOption& option) { return names_scaled_video(option.codec); });
 }
 
 }  // namespace tideline

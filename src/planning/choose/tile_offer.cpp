@@ -187,8 +187,8 @@ Status check_division(const LoadedModel& loaded, const TileConstraints& how) {
   if (!how.reuse.value_or(false)) return {};
   TIDELINE_TRY(const OverlapTiles part,
                make_overlap_tiles(loaded.model, loaded.chain, tiling.first_block, tiling.last_block, grid));
-  // The prediction counts one exchange for each group of blocks, and nodes of the first release take no more tensors.
-  if (part.borders.size() + 2 > limits::kFrameTensorsAlways)
+  // The prediction counts one exchange for each group of blocks, so its tensors must fit one frame.
+  if (part.borders.size() + 2 > limits::kFrameTensorsMax)
     return Error{ErrorCode::kUnsupported, "reusing overlaps would exchange too many tensors"};
   return {};
 }
@@ -233,7 +233,7 @@ std::optional<TileOffer> offer_tiles(const CostInput& cost, const TileConstraint
 }
 
 Result<TileOffer> offer_tiles(const CostInput& cost, TileConstraints constraints, const LoadedModel& loaded) {
-  // A profile of an earlier release has no reach, or that of single blocks.
+  // A stored profile may have no reach, or that of single blocks.
   const auto source = static_cast<std::size_t>(cost.cluster->source);
   Profile with_reach = *cost.profiles[source];
   add_reach(loaded, with_reach);

@@ -183,7 +183,7 @@ class TiledChoice {
     answer_.plan.exit = cost_.profiles.front()->exit;
     take_offer(offer, answer_);
     // All of this was relative to the plan with cuts.
-    std::erase_if(answer_.inputs.notes, [](const std::string& note) { return note.starts_with(kRateNoteStart); });
+    for (const std::string& note : answer_.inputs.cut_notes) std::erase(answer_.inputs.notes, note);
     answer_.why_not.clear();
     answer_.stats = {};
     answer_.what_if.reset();
@@ -276,7 +276,7 @@ Status consider_tiles(const TilesMode& mode, const PlanChoice& choice, const Sta
   TIDELINE_CHECK_OK(control.check());
   if (planned || answer.plan.tiling) return {};
   const Error& error = planned.error();
-  return offer ? Error{error.code, fmt::format("{}; {}", error.message, in_words(*offer))} : error;
+  return offer ? with_fix(error, in_words(*offer)) : error;
 }
 
 }  // namespace tideline

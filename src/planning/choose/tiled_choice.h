@@ -11,9 +11,6 @@ namespace tideline {
 // "3x4": rows and columns, each 1 to kTileGridMax. Nothing for any other text.
 std::optional<TileGrid> parse_tile_grid(std::string_view text);
 
-// Of the note that a plan with cuts was chosen for its rate.
-inline constexpr std::string_view kRateNoteStart = "planned for ";
-
 struct TilesMode {
   bool is_off = false;
   std::optional<TileConstraints> forced = {};

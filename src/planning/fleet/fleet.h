@@ -162,7 +162,7 @@ struct FleetTask {
   // Only with `node`: the gateway that forwards to it, by name as in WorkStealing. Empty: the direct link.
   std::optional<std::string> via = {};
   std::optional<double> max_leakage = {};      // below 1. Loading the fleet raises `keep_on_source` to the first cut within it
-  std::vector<std::size_t> avoided = {};       // nodes that have turned out to be too old for it; used only if no path is left
+  std::vector<std::size_t> avoided = {};       // nodes that lack a feature that it needs; used only if no path is left
   std::string leakage_file = {};               // empty: beside the model
   std::optional<PrivateParties> parties = {};  // also of its second task: see runs_two_party()
   std::string exit = {};

@@ -244,7 +244,7 @@ Result<std::optional<FleetPlan>> plan_as(const Fleet& fleet, const FleetProfiles
 
 Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlanOptions& options) {
   if (const Status known = check_policy(options.policy); !known)
-    return Error{known.error().code, known.error().message};
+    return known.error();
   if (options.model != FleetModelKind::kPaper && options.policy.starts_with("fixed"))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("policy '{}' requires `model: paper` (--model paper)", options.policy)};

@@ -5,7 +5,7 @@
 #include <iterator>
 #include <utility>
 
-#include "planning/choose/fallback_video.h"
+#include "planning/choose/lossy_options.h"
 #include "planning/choose/scene_variant.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/plan/image_cuts.h"
@@ -39,7 +39,6 @@ const LossyOption* option_at(const FleetTask& task, const std::string& variant, 
   const LossyOption* smallest = nullptr;
   for (const LossyOption& option : task.lossy.options) {
     if (option.cut != blocks || option.codec.empty() || option.variant != variant) continue;
-    if (is_unneeded_fallback(option, task.lossy)) continue;
     if (smallest == nullptr || option.bytes < smallest->bytes) smallest = &option;
   }
   return smallest;

@@ -66,22 +66,17 @@ TEST_F(TaskBudget, FramesAreDividedByCapacity) {
   EXPECT_THAT(door.routes, testing::ElementsAre(TaskRoute{0, 0, 0, 4, 4}, TaskRoute{0, 0, 1, 2, 12}));
 }
 
-TEST_F(TaskBudget, ARateFactorIsUsedOnlyWithoutAQuantiser) {
+TEST_F(TaskBudget, OneRefusalRulesOutAllVideo) {
   set_tasks("rate: 35/s");
-  give(0, {video, {.codec = "h264:qp30", .cut = 2, .bytes = video.bytes + 1, .agreement = 0.99}});
-  EXPECT_EQ(option_at(fleet.tasks[0], "", 2)->codec, "h264:qp30");
+  give(0, {video, {.codec = "h264:qp30", .cut = 2}, {.codec = "jpeg:30", .cut = 2}});
   RefusedVideo refused;
-  const Error refusal{ErrorCode::kUnsupported, "too old"};
+  const Error refusal{ErrorCode::kUnsupported, "no FFmpeg"};
   EXPECT_FALSE(refused.learn({ErrorCode::kDisconnected, "closed"}, "h264:qp30"));
   EXPECT_FALSE(refused.learn(refusal, "jpeg:30"));
   EXPECT_TRUE(refused.learn(refusal, "h264:qp30"));
-  EXPECT_FALSE(refused.learn(refusal, "h264:qp34"));
+  EXPECT_FALSE(refused.learn(refusal, "h264:23"));
   refused.remove_from(fleet.tasks[0].lossy);
-  EXPECT_EQ(plan().tasks[0].codec, "h264:23");
-  EXPECT_TRUE(refused.learn(refusal, "h264:23"));
-  EXPECT_FALSE(refused.learn(refusal, "h264:qp30"));
-  refused.remove_from(fleet.tasks[0].lossy);
-  EXPECT_THAT(fleet.tasks[0].lossy.options, testing::IsEmpty());
+  EXPECT_THAT(fleet.tasks[0].lossy.options, testing::ElementsAre(testing::Field(&LossyOption::codec, "jpeg:30")));
 }
 
 TEST_F(TaskBudget, AVariantLeavesASourceThatKeepsItsInputOnlyAtItsBottleneck) {

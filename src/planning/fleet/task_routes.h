@@ -61,7 +61,7 @@ std::optional<TaskRoute> route_on(const FleetProfiles& profiles, const FleetTask
 // The links of a route; nothing if the cluster lacks one.
 std::optional<SitePath> path_of(const Cluster& cluster, const FleetTask& task, const TaskRoute& route);
 
-// So many blocks on the gateway of each source's site_path_of(): the only placement of earlier releases and of the paper's model.
+// So many blocks on the gateway of each source's site_path_of(): the only placement in the paper's model.
 // Nothing if a source has no such path.
 std::optional<TaskPlacement> default_placement(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task,
                                                std::uint32_t blocks);

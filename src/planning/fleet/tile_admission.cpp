@@ -311,7 +311,7 @@ bool may_tile(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask
   if (task.codec != "raw") return false;
   // As in `run`: the model may have no block left to deliver the result.
   if (fleet.cluster.result_to != ResultTo::kSource.place) return false;
-  // Its node may be too old for tiles, and would have no fall-back plan.
+  // With tiles, its node would have no fall-back plan.
   if (task.frames.is_on_node()) return false;
   const std::size_t source = task.sources.front().node;
   // A device computes only if the task demands it.

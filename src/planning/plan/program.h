@@ -46,7 +46,7 @@ struct GatedCache {
   std::uint32_t size = 0;      // answers
   double check = 0;            // the share of hits that are computed all the same
   Eviction eviction = Eviction::kLru;
-  std::uint32_t max_age_ms = kMaxAgeDefaultMs;  // 0: in the form that nodes without wire::kCapExpiry accept
+  std::uint32_t max_age_ms = kMaxAgeDefaultMs;
   // The name under which callers share it; empty: it is private. A shared cache may also be on a node that receives the cut.
   std::string shared = {};
   Sha256 named_inputs = {};  // of a shared cache: the values that are the same in every request

@@ -269,7 +269,6 @@ nlohmann::ordered_json blocks_json(const std::vector<BlockProfile>& blocks) {
                     {"spread_ms", block.spread.count()},
                     {"parameter_bytes", block.parameter_bytes},
                     {"activation_bytes", block.activation_bytes}});
-    // Older builds know no such key.
     if (!block.op_shares.empty()) list.back()["op_shares"] = block.op_shares;
     if (block.dense) list.back()["dense"] = {block.dense->batch, block.dense->inputs, block.dense->outputs};
     for (std::size_t side = 0; side < block.reach.size(); ++side) {
@@ -287,7 +286,7 @@ nlohmann::ordered_json cuts_json(const std::vector<CutProfile>& cuts) {
   return list;
 }
 
-// Nothing without codecs: older builds know no such key.
+// Nothing without codecs.
 void put_codecs(const std::vector<CodecProfile>& codecs, nlohmann::ordered_json& json) {
   for (const CodecProfile& codec : codecs) {
     nlohmann::ordered_json entry{{"name", codec.name},
@@ -412,7 +411,7 @@ nlohmann::ordered_json profile_json(const Profile& profile) {
                               {"segment_overhead_ms", profile.segment_overhead.count()},
                               {"blocks", blocks_json(profile.blocks)},
                               {"cuts", cuts_json(profile.cuts)}};
-  // Of later builds of version 1: older ones refuse a file that has them.
+  // Optional keys, which a stored profile may lack.
   if (profile.structure_sha256 != Sha256{}) json["structure_sha256"] = profile.structure_sha256.hex();
   if (profile.whole_wall > Millis(0)) json["whole_wall_ms"] = profile.whole_wall.count();
   if (!profile.made_up_inputs.empty()) json["made_up_inputs"] = profile.made_up_inputs;

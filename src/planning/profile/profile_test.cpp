@@ -216,7 +216,7 @@ TEST(Profile, ExitsSurviveTheirFile) {
   const auto read = parse_profile(write_profile(with_exits()), "p.json");
   ASSERT_TRUE(read) << read.error().message;
   EXPECT_EQ(*read, with_exits());
-  // Without them it is a file that older builds read.
+  // Without them the file lacks the key.
   EXPECT_EQ(write_profile(example()).find("exits"), std::string::npos);
   EXPECT_EQ(write_profile(example()).find("accuracy"), std::string::npos);
 }

@@ -6,8 +6,7 @@
 
 namespace tideline {
 
-// A measurement with at most this much time gives a short profile. Nodes of earlier releases answer it with their smallest full
-// measurement.
+// A measurement with at most this much time gives a short profile.
 inline constexpr Millis kShortProfileTime{1};
 
 }  // namespace tideline

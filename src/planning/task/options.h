@@ -53,8 +53,9 @@ std::vector<std::string> task_keys(unsigned where);
 
 // Messages name options by their flags. This translates them for an entry point: --keep-on-source becomes `keep_on_source`.
 std::string respelled(std::string_view message, EntryPoint entry);
-inline Error respelled(const Error& error, EntryPoint entry) {
-  return {error.code, respelled(error.message, entry), error.reason};
+inline Error respelled(Error error, EntryPoint entry) {
+  for (std::string* text : {&error.message, &error.fix, &error.cause}) *text = respelled(*text, entry);
+  return error;
 }
 
 }  // namespace tideline

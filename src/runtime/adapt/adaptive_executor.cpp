@@ -30,18 +30,11 @@ Error no_thread() { return {ErrorCode::kOverloaded, "out of memory or threads"};
 
 std::string log_prefix(const AdaptiveOptions& options) { return options.name.empty() ? "" : options.name + ": "; }
 
-// The caller makes an automatic plan again, without an old node or without the video that a node has refused.
-bool is_planned_around(const Error& error, const AdaptiveOptions& options) {
-  const auto automatic = std::dynamic_pointer_cast<ModelReplanner>(options.planner);
-  if (!automatic) return false;
-  const bool has_video = std::ranges::any_of(automatic->known(options.first).plan.codecs, names_scaled_video);
-  return error.reason == ErrorReason::kNodeTooOld || (has_video && error.code == ErrorCode::kUnsupported);
-}
-
 // Not a refusal of the source, without which no plan runs, and no error of the plan itself.
 bool is_server_refusal(const Error& error, const AdaptiveOptions& options) {
   if (error.code == ErrorCode::kInvalidArgument && error.reason == ErrorReason::kNone) return false;
-  if (is_planned_around(error, options)) return false;
+  // The caller makes an automatic plan again, without that node or without the video that it lacks.
+  if (error.reason == ErrorReason::kMissingFeature && std::dynamic_pointer_cast<ModelReplanner>(options.planner)) return false;
   const std::size_t node = node_index(options.cluster, error.node);
   return node < options.cluster.nodes.size() && node != static_cast<std::size_t>(options.cluster.source);
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/text.h"
 
 namespace tideline::camera {
@@ -18,7 +19,8 @@ Result<std::string> camera_program() {
     return Error{ErrorCode::kUnsupported,
                  fmt::format("this installation has no camera support: there is no tideline-camera beside {}; build it "
                              "with -DTIDELINE_CAMERAS=ON, which needs FFmpeg's libraries (tools/setup)",
-                             printable(self.filename().string()))};
+                             printable(self.filename().string())),
+                 ErrorReason::kMissingFeature};
   return program;
 }
 

@@ -1,5 +1,6 @@
 #include "runtime/camera/scaled_video.h"
 
+#include "core/base/error_reason.h"
 #include "core/base/refusals.h"
 #include "core/base/text.h"
 
@@ -31,7 +32,9 @@ Result<CodedFrame> ScaledVideo::ask(const CodingRequest& request, std::string_vi
 
 Result<std::string> ScaledVideo::open(CodingRequest::Action action) {
   const auto reply = ask({.action = action}, {});
-  if (!reply) return Error{ErrorCode::kUnsupported, reply.error().message + "; the codec h264 needs tideline-camera and FFmpeg"};
+  if (!reply)
+    return with_fix({ErrorCode::kUnsupported, reply.error().message, ErrorReason::kMissingFeature},
+                    "the codec h264 needs tideline-camera and FFmpeg");
   return printable(reply->bytes, 200);
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/text.h"
 #include "core/platform/process.h"
 #include "runtime/camera/program.h"
@@ -18,7 +19,7 @@ Status VideoDecoder::check() {
   TIDELINE_TRY(const std::string program, camera_program());
   const auto said = run_program({program, "--version"}, std::chrono::steady_clock::now() + kStart);
   if (said) return {};
-  return Error{ErrorCode::kUnsupported, std::string(kNeedsLibraries)};
+  return Error{ErrorCode::kUnsupported, kNeedsLibraries, ErrorReason::kMissingFeature};
 }
 
 Result<std::string> VideoDecoder::picture(std::string_view piece, SteadyTime deadline, const CancelToken& cancel) {

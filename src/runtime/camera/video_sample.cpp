@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/text.h"
 #include "core/platform/process.h"
 #include "runtime/camera/camera_link.h"
@@ -100,7 +101,7 @@ Result<std::size_t> sample_video(const std::string& file, std::size_t most, cons
     TIDELINE_TRY(const std::optional<Message> message, next_message(child, reader, control));
     if (!message) {
       const ProcessEnd end = child.end(std::chrono::seconds(1));
-      if (end.exit_code == kNoLibraries) return Error{ErrorCode::kUnsupported, kNeedsLibraries};
+      if (end.exit_code == kNoLibraries) return Error{ErrorCode::kUnsupported, kNeedsLibraries, ErrorReason::kMissingFeature};
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("'{}': the camera process ended with {}", printable(file, 400), to_string(end))};
     }

@@ -29,8 +29,6 @@ Status check_room_for_cut(ClusterClient& client, const Cluster& cluster, const s
       return Error{ErrorCode::kInvalidArgument, "the cut names a node that is not on its route"};
     TIDELINE_TRY(const wire::NodeStatus status,
                  client.status(node_index(cluster, segment.node), {deadline_in(limits::kRequestDeadlineDefault), cancel}));
-    if ((status.capabilities & wire::kCapLoad) == 0)
-      return Error{ErrorCode::kUnsupported, fmt::format("{} runs an earlier release", segment.node)};
     const Bytes needed = kCopiesWhileLoading * segment.weights + status.workers * segment.activations;
     if (status.memory_max_bytes > 0 && status.memory_bytes + needed > status.memory_max_bytes)
       return Error{ErrorCode::kOverloaded, fmt::format("{} lacks {} of free memory", segment.node, format_bytes(needed))};

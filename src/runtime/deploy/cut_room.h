@@ -11,8 +11,7 @@ namespace tideline {
 // Of the two nodes beside the plan's last cut.
 std::vector<CutMemory> memory_of_cut(const Chain& chain, const Plan& plan);
 
-// Asks those nodes. kUnsupported for one of an earlier release, and kOverloaded if its segment could
-// evict another from memory. `client` is one of `cluster`.
+// Asks those nodes. kOverloaded if one's segment could evict another from memory. `client` is one of `cluster`.
 Status check_room_for_cut(ClusterClient& client, const Cluster& cluster, const std::vector<CutMemory>& memory,
                           const CancelToken& cancel);
 

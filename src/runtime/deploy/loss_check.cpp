@@ -131,7 +131,7 @@ void LossCheck::set_options(const LossyOptions& lossy) {
   const MutexLock lock(mutex_);
   orders_.following.clear();
   for (const FollowingOption& each : lossy.following)
-    if (each.is_within_budget) orders_.following[each.option] = each.frames;
+    if (each.is_within_budget) orders_.following.insert(each.option);
   permit_following();
   // A withdrawal is no new fit, so a node must not forget what it has withdrawn.
   if (lossy.fitted_ms == 0 || std::exchange(fitted_ms_, lossy.fitted_ms) == lossy.fitted_ms) return;
@@ -142,7 +142,7 @@ void LossCheck::set_options(const LossyOptions& lossy) {
 void LossCheck::permit_following() {
   std::vector<budget::Option> options;
   options.reserve(orders_.following.size());
-  for (const auto& [name, frames] : orders_.following) options.push_back(budget::Option::named(name));
+  for (const std::string& name : orders_.following) options.push_back(budget::Option::named(name));
   budget_.permit_following(std::move(options));
 }
 
@@ -248,8 +248,8 @@ CheckOrders LossCheck::orders() const {
   CheckOrders orders{.sample = recorder_.sample()};
   const MutexLock lock(mutex_);
   orders.fit = orders_.fit;
-  for (const auto& limit : orders_.following)
-    if (budget_.may_follow(budget::Option::named(limit.first))) orders.following.insert(limit);
+  for (const std::string& name : orders_.following)
+    if (budget_.may_follow(budget::Option::named(name))) orders.following.insert(name);
   return orders;
 }
 

@@ -334,22 +334,14 @@ Result<DeployReport> ModelExecutor::deploy_cuts(ClusterClient& client, const Pla
     std::vector<std::string> notes = sharing_notes(active.caches, runs->chain, plan, cluster_);
     if (!report && may_refuse_sharing(report.error()) && (options_.is_unattended || is_standby)) {
       notes = {fmt::format("the cache is private{}: {}", is_standby ? " in a standby plan" : "", report.error().message)};
-      active.caches = unshared(std::move(active.caches));
+      for (GatedCache& cache : active.caches) cache.shared.clear();
       report = deploy_active();
       if (report && is_standby) add_note(notes.front());
     }
     const MutexLock lock(mutex_);
     if (report && !is_standby) sharing_notes_ = std::move(notes);
   }
-  // A node of an earlier release.
-  const bool may_be_the_gates =
-      !report && report.error().code == ErrorCode::kUnsupported && options_.is_unattended && has_node_gates(active);
-  if (!may_be_the_gates) return report;
-  add_note(fmt::format("early exits and feature caches cannot be used: {}; requests run the whole model instead",
-                       report.error().message));
-  active.exits.clear();
-  active.caches.clear();
-  return deploy_active();
+  return report;
 }
 
 bool ModelExecutor::allows_other_cuts() const {

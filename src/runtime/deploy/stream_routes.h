@@ -24,7 +24,7 @@ struct StreamCaller {
 Result<std::shared_ptr<Executor>> install_plan(const wire::StartStream& request, const StreamCaller& caller,
                                                const CancelToken& cancel);
 
-// The terms that follow from a request whose coordinator has sent none, as 1.0.0 does. Nothing without a fall-back plan.
+// The terms that follow from a stored request that has none. Nothing without a fall-back plan.
 // `workers`: of this node.
 std::optional<HostedDispatch> implied_dispatch(const wire::StartStream& request, const std::string& node, int workers);
 

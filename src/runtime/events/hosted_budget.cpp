@@ -15,8 +15,6 @@ namespace {
 
 // A fit has a few dozen options, and only those that have run are reported.
 constexpr int kBudgetOptionsMax = 256;
-// Well above what a fit chooses. A follower keeps the frames that it has followed in a row.
-constexpr std::uint32_t kFollowedFramesMax = 64;
 
 Error invalid_budget(std::string_view what) {
   return {ErrorCode::kInvalidArgument, "the task's accuracy budget has " + std::string(what)};
@@ -115,11 +113,7 @@ std::string write_hosted_budget(const HostedBudget& budget) {
   // A plan beyond the protocol's limits becomes one that the reader refuses.
   if (std::vector<std::byte> plan; wire::encode(budget.exact, plan))
     message.set_exact(reinterpret_cast<const char*>(plan.data()), plan.size());
-  for (const auto& [option, frames] : budget.orders.following) {
-    proto::Budget::Following& following = *message.add_following();
-    following.set_option(option);
-    following.set_frames(frames);
-  }
+  for (const std::string& option : budget.orders.following) message.add_following()->set_option(option);
   message.set_fit(budget.orders.fit);
   message.set_sample(budget.orders.sample);
   return message.SerializeAsString();
@@ -132,10 +126,7 @@ Result<HostedBudget> parse_hosted_budget(const std::string& bytes) {
   if (!exact) return invalid_budget("an invalid plan: " + exact.error().message);
   HostedBudget budget{.orders = {.fit = message.fit(), .sample = message.sample()}, .exact = std::move(*exact)};
   TIDELINE_TRY(budget.rules, read_check_rules(message, budget.exact.outputs.size()));
-  for (const auto& following : message.following()) {
-    if (following.frames() > kFollowedFramesMax) return invalid_budget("too many followed frames");
-    budget.orders.following[following.option()] = following.frames();
-  }
+  for (const auto& following : message.following()) budget.orders.following.insert(following.option());
   return budget;
 }
 

@@ -4,8 +4,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -32,7 +32,7 @@ struct CheckRules {
 
 // What changes while the task runs.
 struct CheckOrders {
-  std::map<std::string, std::uint32_t> following = {};  // by option that may be followed: the limit for a node of 1.1.0
+  std::set<std::string> following = {};  // the options that may be followed
   std::int64_t fit = 0;      // identifies the options in use. With another one, a node forgets what it has withdrawn
   std::uint64_t sample = 0;  // identifies the sample of frames that a fit is waiting for; 0: there is none
   bool operator==(const CheckOrders&) const = default;

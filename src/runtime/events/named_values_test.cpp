@@ -59,8 +59,6 @@ TEST(NamedValues, AreInEventsAndSurviveAStoredSignature) {
             R"({"values":{"power":705.0,"cell.1":21.3},"units":{"power":"W","cell.1":"\u00b0C"},"alerts":[]})");
   EXPECT_EQ(result_json(*meter_event(signature, {0, 0.71F}, 0).result)["alerts"].dump(), R"(["power"])");
   EXPECT_EQ(result_json(*meter_event(signature, {0, NAN}, 0).result)["values"]["power"], nullptr);
-  EXPECT_EQ(without_values("{results: [{type: text}], accuracy: 1}"), "{ accuracy: 1}");
-  EXPECT_EQ(without_values(kMeterYaml), "version: 1\nshapes: {x: [1, 8]}\n");
 }
 
 TEST(NamedValues, MistakesAreNamed) {

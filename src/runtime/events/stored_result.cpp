@@ -14,7 +14,6 @@
 #include "runtime/multiview/group_answers.h"
 #include "runtime/multiview/group_model.h"
 #include "runtime/multiview/group_program.h"
-#include "runtime/multiview/zero_features.h"
 
 namespace tideline {
 namespace {
@@ -108,7 +107,7 @@ Result<StoredResult> read_event_result(const wire::StreamAnswer& answer, std::sp
   std::erase_if(result.stages, [](const StageReport& stage) { return stage.compute.count() <= 0; });
   for (const wire::Absent& one : result.absent)
     if (one.gate <= kFetchesFeatures && std::ranges::count(signature.devices, one.node) > 0)
-      result.missing.push_back({one.node, explain_zero_features(one.message)});
+      result.missing.push_back({one.node, one.message});
   return stored;
 }
 

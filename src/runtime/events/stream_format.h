@@ -15,7 +15,6 @@ namespace tideline {
 
 struct StreamFormat {
   ModelSignature signature = {};
-  // Only a node with wire::kCapStreamVisits reads these:
   std::vector<Zone> zones = {};
   std::vector<answers::AnswerFilter> filters =
       {};  // of StartStream::sinks, with all keys; empty: they are as the message has them

@@ -476,7 +476,7 @@ std::string write_task_program(const TaskProgram& program) {
   message.set_fleet(program.fleet);
   message.set_takes_pixels(program.takes_pixels);
   message.set_crops_key(program.crops_key);
-  // The windows of a model with reasons span gaps. A node up to 1.1.0 ignores that.
+  // The windows of a model with reasons span gaps.
   if (!program.crops_key.empty() || (program.signal && !program.signature.reason_fields.empty()))
     message.set_signature(write_signature(program.signature));
   if (program.then) {
@@ -495,12 +495,11 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
   if (bytes.size() > kTaskProgramBytesMax) return damaged_program("exceeds " + format_bytes(kTaskProgramBytesMax));
   proto::TaskProgram message;
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return damaged_program("is damaged");
-  const auto too_old = [](std::string_view what) {
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("the node is too old for the task's {}: update it", printable(what)),
-                 ErrorReason::kNodeTooOld};
+  const auto lacking = [](std::string_view what) {
+    return Error{ErrorCode::kUnsupported, fmt::format("this build does not support the task's {}", printable(what)),
+                 ErrorReason::kMissingFeature};
   };
-  if (message.version() != kTaskProgramVersion) return too_old(fmt::format("version {}", message.version()));
+  if (message.version() != kTaskProgramVersion) return lacking(fmt::format("version {}", message.version()));
   TaskProgram program{.drop = message.drop(),
                       .state = {message.state().begin(), message.state().end()},
                       .crops_key = message.crops_key(),
@@ -537,7 +536,7 @@ Result<TaskProgram> parse_task_program(std::string_view bytes) {
   }
   const std::vector<std::string> understood = program.needs();
   for (const std::string& feature : message.needs())
-    if (std::ranges::count(understood, feature) == 0) return too_old(feature);
+    if (std::ranges::count(understood, feature) == 0) return lacking(feature);
   TIDELINE_CHECK_OK(check_program(program));
   return program;
 }

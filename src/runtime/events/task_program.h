@@ -24,7 +24,7 @@
 
 namespace tideline {
 
-// In needs(), and so in the refusal of a node that lacks it.
+// In needs(), and in the refusal of a node that cannot run it.
 inline constexpr std::string_view kFilterFeature = "filter model";
 
 struct TaskProgram {
@@ -43,7 +43,7 @@ struct TaskProgram {
   std::vector<HostedFilter> filters = {};  // by rising position
   std::optional<HostedTiles> tiles = {};
   std::optional<HostedPrivate> two_party = {};
-  std::optional<HostedDispatch> dispatch = {};  // only to a peer with kCapStreamDispatch
+  std::optional<HostedDispatch> dispatch = {};
   std::optional<HostedBudget> budget = {};      // only with `dispatch`, which names the options of the plans
 
   bool takes_crops() const { return !crops_key.empty() && !then; }

@@ -19,10 +19,10 @@ TEST(TaskProgram, APlainCameraNeedsNoneAndStateReadsBack) {
   EXPECT_EQ(parse_task_program(write_task_program(program)).value(), program);
 }
 
-TEST(TaskProgram, AFeatureOfALaterReleaseIsRefusedByName) {
+TEST(TaskProgram, AnUnknownFeatureIsRefusedByName) {
   const auto read = parse_task_program(write_task_program({.state = {1}}) + "\x12\x05radar");
   EXPECT_EQ(read.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(read.error().message, testing::HasSubstr("too old for the task's radar"));
+  EXPECT_THAT(read.error().message, testing::HasSubstr("does not support the task's radar"));
   EXPECT_EQ(parse_task_program("\xff").error().code, ErrorCode::kInvalidArgument);
   EXPECT_FALSE(parse_task_program(write_task_program({.silence = SilenceGate()})));
 }
@@ -60,7 +60,7 @@ TaskProgram program_with_budget() {
                                                        .parts = {{.name = "y", .type = ResultType::kBoxes}},
                                                        .threshold = BoxThreshold{0.5, 0.1},
                                                        .can_follow = true},
-                                             .orders = {.following = {{"", 4}, {"h264:qp34", 2}}, .fit = 7, .sample = 9},
+                                             .orders = {.following = {"", "h264:qp34"}, .fit = 7, .sample = 9},
                                              .exact = exact}};
   program.dispatch->contract.video["h264:qp34"] = {.lower = {{36, 0.02}}, .income = 0.01};
   return program;
@@ -119,7 +119,6 @@ TEST(TaskProgram, ABudgetReadsBackAndAnUnusableOneIsRefused) {
   EXPECT_TRUE(is_refused([](TaskProgram& task) { task.budget->rules.parts[0].tensor = 1; }));
   EXPECT_TRUE(is_refused([](TaskProgram& task) { task.budget->rules.threshold.reset(); }));
   EXPECT_TRUE(is_refused([](TaskProgram& task) { task.budget->rules.signature.input.reset(); }));
-  EXPECT_TRUE(is_refused([](TaskProgram& task) { task.budget->orders.following[""] = 1000; }));
   EXPECT_TRUE(is_refused([](TaskProgram& task) { task.dispatch->contract.video["h264:qp34"].lower[0].quantiser = 99; }));
 }
 

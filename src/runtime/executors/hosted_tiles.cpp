@@ -8,8 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/refusals.h"
-#include "core/base/error_reason.h"
 #include "core/base/log.h"
 #include "models/neurons/dense_layer.h"
 #include "net/wire/stored_tiles.h"
@@ -271,22 +269,6 @@ class TilePusher {
     return pushed;
   }
 
-  // Its input is merged from stored tiles. kUnsupported if the source or the gateway is too old for that.
-  Result<PlanParts> push_merging(const NodePart& behind, const std::string& gateway) const {
-    const auto too_old = [](const std::string& node) { return node_too_old(node, "to merge tiles; update it"); };
-    const auto source = static_cast<std::size_t>(cluster_.source);
-    TIDELINE_TRY(const auto peer, client_.peer(source, {deadline_in(limits::kForwardTimeout), cancel_}));
-    if (!peer->knows(wire::kCapGatewayMerge)) return too_old(cluster_.nodes[source].name);
-    TIDELINE_TRY(PlanParts pushed, push(behind, gateway));
-    pushed.parts.back().program.stages.front().kept_inputs = 1;
-    // A node behind others does not show its capabilities, so it is asked to merge a tile that it lacks.
-    TIDELINE_CHECK_OK(client_.deploy(pushed, cancel_));
-    const Tensor list = wire::tile_list(std::vector<wire::StoredTile>{{.row = 0}});
-    const Result<RunAnswer> reply = client_.run({view(list)}, {.cancel = cancel_});
-    if (!reply && reply.error().reason == ErrorReason::kLostTiles) return pushed;
-    return reply || reply.error().code == ErrorCode::kInvalidArgument ? too_old(gateway) : reply.error();
-  }
-
   // Those from block `first` on, with the blocks before each.
   Status push_layers(const LoadedModel& loaded, const PlanTiling& planned, std::uint32_t first, HostedTiles& tiles) const {
     const std::string& source = cluster_.nodes[static_cast<std::size_t>(cluster_.source)].name;
@@ -398,17 +380,12 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
   if (planned.neurons) TIDELINE_CHECK_OK(pusher.push_layers(loaded, planned, division.blocks.last + 1, tiles));
   const std::uint32_t first = (tiles.layers.empty() ? division.blocks.last : tiles.layers.back().block) + 1;
   const std::uint32_t last = loaded.chain.block_count() - 1;
-  std::string note;
-  if (first <= last && last_node != source && std::size_t{planned.rows} * planned.columns <= kGatewayTilesMax) {
-    const auto merging = pusher.push_merging(DividedExecutor::blocks_as_part(loaded, first, last), last_node);
-    if (!merging && merging.error().code != ErrorCode::kUnsupported) return merging.error();
-    tiles.merges_on_gateway = merging.has_value();
-    if (merging)
-      tiles.behind = as_message(*merging);
-    else
-      note = "its source merges the tiles, which takes more bandwidth than planned: " + merging.error().message;
-  }
-  if (first <= last && !tiles.behind) {
+  tiles.merges_on_gateway = first <= last && last_node != source && std::size_t{planned.rows} * planned.columns <= kGatewayTilesMax;
+  if (tiles.merges_on_gateway) {
+    TIDELINE_TRY(PlanParts merging, pusher.push(DividedExecutor::blocks_as_part(loaded, first, last), last_node));
+    merging.parts.back().program.stages.front().kept_inputs = 1;  // its input is merged from stored tiles
+    tiles.behind = as_message(merging);
+  } else if (first <= last) {
     TIDELINE_TRY(const PlanParts behind,
                  pusher.push(DividedExecutor::blocks_as_part(loaded, first, last, tile_codec(plan)), last_node));
     tiles.behind = as_message(behind);
@@ -435,7 +412,7 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
     log(LogLevel::kWarning, fmt::format("node '{}' is left out until the next plan: {}", node, added.error().message));
   }
   TIDELINE_CHECK_OK(check_hosted_tiles(tiles));
-  return PushedTiles{std::move(before), std::move(tiles), std::move(note)};
+  return PushedTiles{std::move(before), std::move(tiles)};
 }
 
 }  // namespace tideline

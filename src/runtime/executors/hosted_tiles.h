@@ -71,7 +71,6 @@ std::int64_t receipt_in(const std::vector<Tensor>& outputs);
 struct PushedTiles {
   PlanParts before;  // its `outputs` are the model's
   HostedTiles tiles;
-  std::string note = {};  // why the source merges tiles that were planned for the gateway
 };
 // Pushes the segments and installs nothing. A worker that fails is left out with a warning, unless it is the source or
 // layers are divided.

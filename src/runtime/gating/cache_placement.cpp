@@ -56,8 +56,7 @@ std::vector<std::string> sharing_notes(const std::vector<GatedCache>& caches, co
 }
 
 bool may_refuse_sharing(const Error& error) {
-  return error.code == ErrorCode::kUnsupported || error.code == ErrorCode::kPermissionDenied ||
-         error.code == ErrorCode::kOverloaded;
+  return error.code == ErrorCode::kPermissionDenied || error.code == ErrorCode::kOverloaded;
 }
 
 std::vector<GatedCache> standby_caches(std::vector<GatedCache> caches, const Chain& chain, const Plan& standby, const Plan& main,

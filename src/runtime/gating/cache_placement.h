@@ -14,7 +14,7 @@ namespace tideline {
 std::vector<std::string> sharing_notes(const std::vector<GatedCache>& caches, const Chain& chain, const Plan& plan,
                                        const Cluster& cluster);
 
-// Whether a deployment that has failed so might work with private caches: a node is too old, or does not allow or fit the cache.
+// Whether a deployment that has failed so might work with private caches: a node does not allow or fit the cache.
 bool may_refuse_sharing(const Error& error);
 
 // The caches of a plan that stands in for `main`. Those that it moves to the source are private: nobody else would use them

@@ -13,7 +13,6 @@
 #include "models/output/agreement.h"
 #include "models/output/floats.h"
 #include "models/signal/wav.h"
-#include "net/wire/cache_rule.h"
 #include "runtime/gating/filter_model.h"
 #include "runtime/gating/gated_reference.h"
 #include "runtime/gating/silence_filter.h"
@@ -142,7 +141,7 @@ Result<std::shared_ptr<SourceGates>> make_source_gates(const wire::StartStream& 
     }
     const wire::StageCache& cache = *gate.cache;
     TIDELINE_CHECK_OK(check_cache_fits(cache.size, cache.answer_bytes));
-    const SameRule same{static_cast<SameBy>(wire::rule_in(cache.same_by)), cache.classes};
+    const SameRule same{static_cast<SameBy>(cache.same_by), cache.classes};
     made.rules.emplace_back(PictureGates::Cache{.size = cache.size,
                                                 .distance = cache.distance,
                                                 .eviction = static_cast<Eviction>(cache.eviction),

@@ -1,5 +1,5 @@
-// AskedGroup: a group whose devices are asked by the node at the source (JoinedGroup), or, where that is too old or cannot be
-// reached, by this process (GroupFromHere). Internal; used by one thread at a time.
+// AskedGroup: a group whose devices are asked by the node at the source (JoinedGroup), or, where that cannot be reached, by this
+// process (GroupFromHere). Internal; used by one thread at a time.
 #pragma once
 
 #include "runtime/multiview/group_executor.h"

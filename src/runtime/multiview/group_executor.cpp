@@ -89,7 +89,7 @@ Result<std::unique_ptr<GroupExecutor>> GroupExecutor::open(const GroupModel& mod
     group->asked_ = std::move(*joined);
     return group;
   }
-  // An older node, or one that cannot be reached now.
+  // The node at the source cannot be reached now, or has refused.
   log(LogLevel::kDebug, fmt::format("the devices are queried directly from this process: {}", joined.error().message));
   TIDELINE_TRY(group->asked_, GroupFromHere::open(model, behind, plan, cluster, transport, choice, control));
   return group;

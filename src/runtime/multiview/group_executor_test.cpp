@@ -1,6 +1,5 @@
-// Goal: what devices send is what the paper says, 4 |C| bytes of scores and f o / 8 of features where the first exit is not sure,
-// and a group answers whatever its devices' releases are. Method: real nodes in one process; the payloads of all frames that
-// leave a device are counted on its connections.
+// Goal: what devices send is what the paper says, 4 |C| bytes of scores and f o / 8 of features where the first exit is not sure.
+// Method: real nodes in one process; the payloads of all frames that leave a device are counted on its connections.
 #include "runtime/multiview/group_executor.h"
 
 #include <algorithm>

@@ -7,7 +7,6 @@
 
 #include "net/client/absent.h"
 #include "planning/choose/gated_exits.h"
-#include "runtime/multiview/zero_features.h"
 
 namespace tideline {
 namespace {
@@ -28,8 +27,7 @@ Tensor presence_of(const TensorSpec& spec, const std::vector<float>& present) {
 Error nobody(const std::vector<GroupResult::Missing>& missing) {
   std::vector<wire::Absent> absent;
   for (const GroupResult::Missing& one : missing) absent.push_back({.node = one.node, .code = one.code, .message = one.why});
-  const Error error = nobody_answers(absent);
-  return {error.code, error.message};
+  return nobody_answers(absent);
 }
 
 void add_stages(const std::vector<StageReport>& stages, GroupResult& answer) {
@@ -80,7 +78,7 @@ Result<std::unique_ptr<GroupFromHere>> GroupFromHere::open(const GroupModel& mod
 
 GroupResult::Missing GroupFromHere::missing(std::size_t device, const Error& error) const {
   wire::Absent absent = absent_node(names_[device], error);
-  return {std::move(absent.node), explain_zero_features(std::move(absent.message)), absent.code};
+  return {std::move(absent.node), std::move(absent.message), absent.code};
 }
 
 Result<GroupResult> GroupFromHere::ask(const Moment& pictures, SteadyTime deadline, const CancelToken& cancel) {

@@ -134,7 +134,7 @@ Result<GroupModel> GroupModel::load(const GroupArguments& arguments, const Contr
     Result<LoadedModel> device =
         load_model_bytes(parts.devices[i].onnx, fmt::format("device{}", i + 1),
                          {.config = device_config, .input = picture, .needs_sample = !config.input || !picture.empty()}, control);
-    if (!device) return Error{device.error().code, explain_zero_features(device.error().message), device.error().reason};
+    if (!device) return explain_zero_features(device.error());
     devices.push_back(std::move(*device));
   }
   // Without a gate an output is none that a request asks for.

@@ -49,15 +49,8 @@ Result<std::unique_ptr<GroupPart>> GroupPart::on_device(const LoadedModel& model
 Status GroupPart::deploy(const CancelToken& cancel) {
   if (is_ready_) return {};
   const bool keeps = plan_.result_to.is_node();
-  auto deployed = client_.deploy(model_.model, model_.chain, plan_, cancel, {}, shares_, gated_exits(model_), {},
-                                 static_cast<std::uint16_t>(keeps ? 1 : 0));
-  // Who reads cameras for others keeps answers as well.
-  if (!deployed && keeps && plan_.codecs.empty() && deployed.error().code == ErrorCode::kUnsupported) {
-    // A node of an earlier release sends everything at once.
-    plan_.result_to = ResultTo::kSource;
-    deployed = client_.deploy(model_.model, model_.chain, plan_, cancel, {});
-  }
-  if (!deployed) return deployed.error();
+  TIDELINE_CHECK_OK(client_.deploy(model_.model, model_.chain, plan_, cancel, {}, shares_, gated_exits(model_), {},
+                                   static_cast<std::uint16_t>(keeps ? 1 : 0)));
   is_ready_ = true;
   return {};
 }

@@ -11,6 +11,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "models/engine/zero_feature.h"
 #include "models/model/onnx_nodes.h"
 #include "runtime/multiview/zero_features.h"
 

@@ -182,8 +182,8 @@ TEST(GroupPartsTest, AZeroThatNoProbeFoundFailsTheRequestByName) {
   const Status refused = run_with_corner(92);
   ASSERT_FALSE(refused);
   const std::string cause = "a feature is 0, which one bit cannot carry (docs/guides/multi-view.md)";
-  EXPECT_EQ(explain_zero_features("a: " + refused.error().message + "; b: " + refused.error().message + "; c: gone"),
-            "a: " + cause + "; b: " + cause + "; c: gone");
+  EXPECT_EQ(cause_of(refused.error()), cause);
+  EXPECT_EQ(explain_zero_features(with_context(refused.error(), "loading")).message, cause);
   EXPECT_TRUE(run_with_corner(91));
   EXPECT_TRUE(run_with_corner(93));
 }

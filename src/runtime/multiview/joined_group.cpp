@@ -10,7 +10,6 @@
 #include "net/client/absent.h"
 #include "planning/choose/gated_exits.h"
 #include "runtime/multiview/group_part.h"
-#include "runtime/multiview/zero_features.h"
 
 namespace tideline {
 namespace {
@@ -33,7 +32,7 @@ Result<GroupResult> read_group_answer(const GroupModel& model, const LoadedModel
       continue;
     }
     (one.gate == kAsksDevices ? answer.heard : has_features)[at] = 0;
-    answer.missing.push_back({one.node, explain_zero_features(one.message), one.code});
+    answer.missing.push_back({one.node, one.message, one.code});
   }
   for (const StageReport& stage : came.stages)
     if (stage.compute.count() > 0) answer.stages.push_back(stage);
@@ -106,7 +105,7 @@ Status JoinedGroup::deploy(bool has_lost_parts, const Control& control) {
   if (!is_offline(whole.error())) return whole;
   {
     const std::lock_guard lock(mutex_);
-    upstream_error_ = reason_of(whole.error());
+    upstream_error_ = cause_of(whole.error());
   }
   return ends_at_source_ && !has_lost_parts ? Status() : install(true, control);
 }
@@ -115,11 +114,9 @@ Result<GroupResult> JoinedGroup::ask(const Moment& pictures, SteadyTime deadline
   Result<RunAnswer> result =
       client_.run(views_of(pictures), {.timeout = deadline - std::chrono::steady_clock::now(), .cancel = cancel});
   if (!result) {
-    Error error = result.error();
     // The source, or all devices, may have restarted without their segments.
-    if (may_have_lost_plan(error)) report_lost_parts();
-    error.message = explain_zero_features(std::move(error.message));
-    return error;
+    if (may_have_lost_plan(result.error())) report_lost_parts();
+    return result.error();
   }
   RunAnswer& came = *result;
   const bool has_lost_parts = std::any_of(came.absent.begin(), came.absent.end(),

@@ -20,7 +20,7 @@ Result<GroupResult> read_group_answer(const GroupModel& model, const LoadedModel
 
 class JoinedGroup final : public AskedGroup {
  public:
-  // As push_group(), and kUnsupported for a node that is too old to ask others. References outlive this.
+  // Errors as push_group(). References outlive this.
   static Result<std::unique_ptr<JoinedGroup>> open(const GroupModel& model, const LoadedModel& behind, const Plan& plan,
                                                    const Cluster& cluster, Transport& transport, const GroupChoice& choice,
                                                    const Control& control);

@@ -7,6 +7,9 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/refusals.h"
+#include "models/engine/zero_feature.h"
+
 namespace tideline {
 namespace {
 
@@ -78,16 +81,8 @@ Result<bool> may_have_zeros(Engine& engine, const Graph& graph, const GraphTenso
   return false;
 }
 
-std::string explain_zero_features(std::string message) {
-  constexpr std::string_view kCause = "a feature is 0, which one bit cannot carry (docs/guides/multi-view.md)";
-  // "running the model: indices element out of data bounds, idx=N must be within the inclusive range [-1,0]"
-  const std::string mark = "idx=" + std::to_string(kZeroFeatureIndex) + " ";
-  for (std::size_t at = message.find(mark); at != std::string::npos; at = message.find(mark)) {
-    const std::size_t begin = std::min(message.rfind("[engine]", at), at);
-    const std::size_t end = std::min(message.find(']', at), message.size() - 1);
-    message.replace(begin, end + 1 - begin, kCause);
-  }
-  return message;
+Error explain_zero_features(const Error& error) {
+  return error.reason == ErrorReason::kZeroFeature ? with_node(zero_feature_error(), error.node) : error;
 }
 
 }  // namespace tideline

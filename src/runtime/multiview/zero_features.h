@@ -15,11 +15,8 @@ namespace tideline {
 Result<bool> may_have_zeros(Engine& engine, const Graph& graph, const GraphTensor& features, const std::string& device_onnx,
                             const TensorSpec& picture);
 
-// A device that sends one bit reads a table at this index, out of range, when a feature is 0. The engine's error quotes the
-// index, on nodes of every release. Exact as a float.
-inline constexpr int kZeroFeatureIndex = 7'000'001;
-
-// `message` with the cause in place of each such error.
-std::string explain_zero_features(std::string message);
+// A feature that is 0 (models/engine/zero_feature.h) without the context and advice that others have added, which do not apply
+// to it. Any other error is returned as it is.
+Error explain_zero_features(const Error& error);
 
 }  // namespace tideline

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "core/platform/own_address.h"
 #include "train/protocol/guarded.h"
 #include "train/protocol/members.h"
@@ -19,23 +20,20 @@ namespace {
 constexpr std::chrono::seconds kHireGrace{10};
 
 Error of_node(const Node& node, const Error& error) {
-  return {error.code,
-          fmt::format("node '{}' at {}: {}", node.name, to_string(Address{node.host, node.port}), error.message)};
+  if (is_other_version(error)) return error;  // which names the node already
+  return with_context(with_node(error, node.name),
+                      fmt::format("node '{}' at {}", node.name, to_string(Address{node.host, node.port})));
 }
 
 Result<std::unique_ptr<Channel>> call_node(Transport& transport, const Node& node, const wire::SessionId& session,
                                            const CancelToken& cancel) {
   TIDELINE_TRY(auto connection, connect_member(transport, {{node.host, node.port}, node.name}, kNoDeadline, &cancel));
   auto channel = std::make_unique<Channel>(std::move(connection));
-  wire::Hello hello{.kind = wire::ConnectionKind::kData, .session = session, .name = "coordinator"};
-  hello.capabilities &= ~wire::kCapFlow;  // no requests will come, so no credit is needed for them
+  const wire::Hello hello{.kind = wire::ConnectionKind::kData, .session = session, .name = "coordinator"};
   TIDELINE_TRY(const wire::Hello theirs, channel->greet(hello, deadline_in(limits::kHandshakeTimeout)));
   if (theirs.name != node.name)
-    return Error{ErrorCode::kNotFound,
-                 fmt::format("found node '{}' there; check the addresses in the cluster file", theirs.name)};
-  const std::uint64_t needed = wire::capabilities_for(wire::FrameType::kHireWorkers);
-  if ((theirs.capabilities & needed) != needed)
-    return Error{ErrorCode::kUnsupported, "it is too old to start workers; update it"};
+    return with_fix({ErrorCode::kNotFound, fmt::format("found node '{}' there", theirs.name), ErrorReason::kWrongAddress},
+                    "check the addresses in the cluster file");
   return channel;
 }
 
@@ -97,7 +95,9 @@ static Result<std::unique_ptr<Channel>> ask_for(Transport& transport, const Node
 
 static Result<std::vector<Address>> await_members(Channel& channel, const Node& node, const NodeShare& share,
                                                   SteadyTime deadline) {
-  const auto frame = channel.receive(deadline);
+  auto frame = channel.receive(deadline);
+  // A node opens each data connection with credit for requests, of which none will come.
+  if (frame && frame->header.type == wire::FrameType::kCredit) frame = channel.receive(deadline);
   if (!frame) return of_node(node, frame.error());
   const auto answer = decode<wire::WorkersHired>(*frame);
   if (!answer) return answer.error();  // which names the node already
@@ -123,6 +123,7 @@ struct Hired::Home {
   CancelToken cancel;
   std::unique_ptr<Channel> new_channel;
   std::vector<Address> new_addresses;
+  Status outcome;
 
   ~Home() { stop(); }
   void stop() {
@@ -159,6 +160,7 @@ Result<Address> Hired::find_again(std::uint32_t member) {
       std::fill(home.asked.begin(), home.asked.end(), 0);
       return addresses_[member];
     }
+    if (!home.outcome && is_other_version(home.outcome.error())) return home.outcome.error();
   }
   if (addresses_[member].port != 0 && home.channel != nullptr && !home.channel->connection().ended() && !home.are_all_gone())
     return addresses_[member];
@@ -175,7 +177,7 @@ Result<Address> Hired::find_again(std::uint32_t member) {
       return {};
     };
     // What stands against it is tried again when the member is asked for the next time.
-    (void)guarded([&] { (void)hire(); });
+    (void)guarded([&] { home.outcome = hire(); });
     home.is_done = true;
   };
   (void)guarded([&] { home.thread = std::thread(begin_anew); });

@@ -56,6 +56,7 @@ class HireFromNodes : public testing::Test {
       if (!hello) return;
       EXPECT_EQ(hello->kind, wire::ConnectionKind::kData);
       if (!channel.welcome({.role = wire::Role::kNode, .name = name}, *hello, nullptr, kNoDeadline)) return;
+      (void)channel.send(0, wire::Credit{1, 1}, kNoDeadline);
       const auto frame = channel.receive(kNoDeadline);
       if (!frame) return;
       const auto request = decode<wire::HireWorkers>(*frame);

@@ -217,7 +217,7 @@ enum class WorkersAre : std::uint8_t { kHere, kOnNodes };
 Result<Job> load_job(const std::string& path, WorkersAre where = WorkersAre::kHere, const YamlNode* input = nullptr);
 // As JSON, which parse_job() reads to the same value. Two jobs with the same text are one.
 std::string write_job(const Job& job);
-// The same for the members of a run: without what is the coordinator's matter, whose keys older members do not know.
+// The same for the members of a run: without what only the coordinator needs.
 std::string write_job_of_members(Job job);
 
 }  // namespace tideline::train

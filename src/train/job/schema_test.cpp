@@ -194,7 +194,6 @@ TEST_F(Schema, HasTheKeysOfNamespaces) {
   const auto parsed = parse_job(job.dump(), "job");
   ASSERT_TRUE(parsed);
   EXPECT_EQ(parse_job(write_job(*parsed), "again")->servers, parsed->servers);
-  // Older workers know only these keys.
   EXPECT_EQ(Json::parse(write_job_of_members(*parsed))["exchange"],
             Json::parse(R"({"name": "parameter-server", "servers": 2, "replicas": 0})"));
   for (const char* patch :

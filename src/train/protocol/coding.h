@@ -78,8 +78,8 @@ template <class Message>
 Result<Message> decode_train(const Frame& frame) {
   if (frame.header.type == Message::kType) return decode_train<Message>(frame.meta, frame.header.payload_bytes);
   if (frame.header.type == wire::FrameType::kError) {
-    TIDELINE_TRY(const auto error, wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes));
-    return wire::to_error(error);
+    TIDELINE_TRY(auto refusal, wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes));
+    return std::move(refusal.error);
   }
   return Error{ErrorCode::kCorrupt,
                fmt::format("expected {}, got {}", to_string(Message::kType), to_string(frame.header.type))};

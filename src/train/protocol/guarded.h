@@ -18,7 +18,7 @@ Status guarded(const Work& work) {
   } catch (const std::bad_alloc&) {
     return Error{ErrorCode::kOverloaded, "out of memory"};
   } catch (const std::exception& error) {
-    return Error{ErrorCode::kInternal, std::string(error).what()};
+    return Error{ErrorCode::kInternal, error.what()};
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 
@@ -51,22 +52,21 @@ Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const M
                                                         printable(member.node), trust::to_string(proven->role), proven->name)};
 }
 
-std::string with_nat_hint(std::string message) {
-  constexpr std::string_view kHint = " (this job connects its nodes to each other, which NAT or a firewall can prevent)";
-  if (message.find(kHint) == std::string::npos) message += kHint;
-  return message;
+Error with_nat_hint(Error error) {
+  return with_fix(std::move(error), "this job connects its nodes to each other, which NAT or a firewall can prevent");
+}
+
+Error unreachable_member(std::string_view member, Error error) {
+  const std::string context = fmt::format("{}{}", member, is_other_version(error) ? "" : " is unreachable");
+  error.code = ErrorCode::kDisconnected;
+  return with_context(std::move(error), context);
 }
 
 Result<std::unique_ptr<Channel>> call_member(Transport& transport, const TrainWork::Member& other, const wire::SessionId& session,
                                              std::uint32_t own, SteadyTime deadline) {
   TIDELINE_TRY(const MemberAddress address, parse_member_address(other.address));
   auto connection = connect_member(transport, address, deadline);
-  if (!connection) {
-    Error error = std::move(connection).error();
-    if (error.code == ErrorCode::kDeadlineExceeded || error.code == ErrorCode::kDisconnected)
-      error.message = with_nat_hint(std::move(error.message));
-    return error;
-  }
+  if (!connection) return is_unreachable(connection.error()) ? with_nat_hint(connection.error()) : connection.error();
   auto channel = std::make_unique<Channel>(std::move(*connection));
   const wire::Hello hello{.session = session, .name = worker_name(own)};
   TIDELINE_CHECK_OK(channel->greet(hello, std::min(deadline, deadline_in(limits::kHandshakeTimeout))));

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/error_reason.h"
 #include "net/transport/transport.h"
 #include "train/protocol/messages.h"
 
@@ -29,8 +30,14 @@ Result<MemberAddress> parse_member_address(std::string_view text);
 Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const MemberAddress& member, SteadyTime deadline,
                                                    const CancelToken* cancel = nullptr);
 
-// The message with a note on NAT and firewalls, unless it has one. For failures of connections between members.
-std::string with_nat_hint(std::string message);
+// For failures of connections between members. An error that has a fix keeps it.
+Error with_nat_hint(Error error);
+
+// A failed call of `member` ("worker 2") as kDisconnected, for which the caller is not to blame. The other fields stay.
+Error unreachable_member(std::string_view member, Error error);
+
+// The peer has responded, but with another version of the protocol, so a further attempt cannot succeed.
+inline bool is_other_version(const Error& error) { return error.reason == ErrorReason::kOtherVersion; }
 
 // A connection to another member, after the HELLO; of a run with that session. Errors as connect_member() and
 // Channel::greet().

@@ -18,11 +18,6 @@
 
 namespace tideline::train {
 
-// A capability of workers in HELLO. Those of training begin at bit 32.
-inline constexpr std::uint64_t kCapTrainClasses = std::uint64_t{1} << 32;
-// It gives summaries and trains new heads.
-inline constexpr std::uint64_t kCapTrainSummaries = std::uint64_t{1} << 34;
-
 // Coordinator to worker, first: what is trained. Payload: the model's file, then the state that this worker had at a checkpoint
 // (none at a start). Answered by TRAIN_READY.
 struct TrainSetup {
@@ -83,10 +78,9 @@ struct TrainFetch {
   bool commit = false;  // as in TRAIN_WORK, before it is fetched
   bool operator==(const TrainFetch&) const = default;
 };
-// Also, with kClasses, of a job over folders of pictures, before TRAIN_SETUP and only to a worker with kCapTrainClasses: from the
-// coordinator all classes of the job in the order of their numbers, or nothing while it asks; answered by the same message with
-// the class folders of the worker's own data.
-// With kSummary, only to a worker with kCapTrainSummaries that is set up: a model; answered with write_summary() of it.
+// Also, with kClasses, of a job over folders of pictures, before TRAIN_SETUP: from the coordinator all classes of the job in the
+// order of their numbers, or nothing while it asks; answered by the same message with the class folders of the worker's own data.
+// With kSummary, only to a worker that is set up: a model; answered with write_summary() of it.
 struct TrainState {
   static constexpr wire::FrameType kType = wire::FrameType::kTrainState;
   TrainFetch::What what = TrainFetch::What::kModel;

@@ -130,39 +130,9 @@ TEST(Classes, ACheckpointKeepsThem) {
   const auto report = run.run(checkpoint);
   ASSERT_TRUE(report) << report.error().message;
   EXPECT_THAT(told.classes[0], ElementsAre("blue", "red"));
-  // One of an older version has none.
+  // A stored checkpoint may have none.
   EXPECT_TRUE(check_resumable({.job = write_job(job), .worker_states = {{}, {}}}, picture_job(2, ", classes: [red, blue]")));
   EXPECT_FALSE(check_resumable(checkpoint, picture_job(2, ", classes: [red, blue]")));
-}
-
-TEST(Classes, WorkersOfAnOlderVersionGoOn) {
-  const Job job = picture_job(1, "", 2);
-  const auto transport = make_loopback_transport();
-  // It knows neither the message nor the key, and would end the connection.
-  FakeWorker older(*transport, {.samples = 4, .parameters = 2, .buffers = 0}, [](const FakeWorker::Asked& asked) {
-    const auto codec = make_update_codec({.name = "none", .numbers = {}}, {2, 0}).value();
-    asked.answer({.round = asked.work.round, .samples = 4, .loss = 1}, codec->encode(std::vector<float>(2, 0.0F), {}).value());
-  });
-  Names news;
-  bool is_called = false;
-  const auto report = run_training(job, {.transport = *transport,
-                                         .workers = {older.address()},
-                                         .model_file = "model",
-                                         .model = {0, 0},
-                                         .size = {2, 0},
-                                         .classes = {"red"},
-                                         .on_classes =
-                                             [&](const Names&) {
-                                               is_called = true;
-                                               return Status();
-                                             },
-                                         .on_news = [&](const std::string& text) { news.push_back(text); }});
-  ASSERT_TRUE(report) << report.error().message;
-  EXPECT_EQ(report->rounds.size(), 2U);
-  EXPECT_FALSE(is_called);
-  EXPECT_THAT(news, ElementsAre(HasSubstr("worker 0 is of a version before 0.1.0")));
-  // What such a worker is sent has no key that it does not know.
-  EXPECT_EQ(write_job_of_members(picture_job(1, ", classes: [a]")), write_job(picture_job(1)));
 }
 
 // Both workers read until the run has given one up. Worker 0 keeps its connection open, but takes no new ones.

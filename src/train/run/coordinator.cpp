@@ -92,6 +92,12 @@ Status TrainingRun::wait_for_somebody() {
   }
 }
 
+Error TrainingRun::failed_round(Error last, std::uint32_t attempts) const {
+  last.code = ErrorCode::kDisconnected;
+  if (round_ == 0) last = with_nat_hint(std::move(last));
+  return with_context(std::move(last), fmt::format("round {} failed {} times", round_ + 1, attempts));
+}
+
 // Counts weigh in a mean: nobody may say that it computed on more than it can have.
 std::optional<std::string> TrainingRun::fault_of(const Answer& answer) const {
   if (!answer.status) return answer.status.error().message;

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "train/protocol/guarded.h"
@@ -26,9 +27,7 @@ SharedBytes shared(std::span<const std::byte> bytes) {
   return std::make_shared<const std::vector<std::byte>>(bytes.begin(), bytes.end());
 }
 
-Error of_worker(std::uint32_t worker, const Error& error) {
-  return {error.code, fmt::format("worker {}: {}", worker, error.message)};
-}
+Error of_worker(std::uint32_t worker, const Error& error) { return with_context(error, fmt::format("worker {}", worker)); }
 
 // Reading data and loading a library take their time.
 SteadyTime deadline_for_data(const Job& job) {
@@ -100,7 +99,7 @@ Status Crew::start_without(std::uint32_t worker, const Error& error) {
   const std::size_t needed = quorum_of(job_.deadlines.quorum, job_.workers);
   if (needed == job_.workers) return of_worker(worker, error);
   if (std::cmp_less(std::ranges::count(places_, false, &Place::is_missing), needed))
-    return Error{error.code, fmt::format("the quorum of {} is not met: {}: {}", needed, name_of(worker), error.message)};
+    return with_context(error, fmt::format("the quorum of {} is not met: {}", needed, name_of(worker)));
   tell(fmt::format("starting without {}: {}", name_of(worker), printable(error.message, 400)));
   set_away(worker);
   call_later(place);
@@ -156,7 +155,6 @@ Result<std::vector<std::string>> Crew::ask_for_classes() {
     place.link->ask_classes(place.tag, options_.transport, place.address, hello_);
   }
   std::set<std::string> all(options_.classes.begin(), options_.classes.end());
-  std::vector<std::uint32_t> older;
   const SteadyTime deadline = deadline_in(limits::kTrainOrphanPatience);
   for (std::size_t answered = 0; answered < asked; ++answered) {
     TIDELINE_TRY(Answer answer, next_called(deadline));
@@ -165,18 +163,8 @@ Result<std::vector<std::string>> Crew::ask_for_classes() {
       TIDELINE_CHECK_OK(start_without(answer.worker, answer.status.error()));
       continue;
     }
-    if (!answer.classes) {
-      older.push_back(answer.worker);
-      continue;
-    }
-    all.insert(answer.classes->begin(), answer.classes->end());
+    all.insert(answer.classes.begin(), answer.classes.end());
   }
-  if (!older.empty())
-    tell(fmt::format(
-        "{} {} of a version before 0.1.0, which numbers the class folders that it has: there it needs one for every class",
-        older.size() == 1 ? fmt::format("worker {}", older.front()) : fmt::format("{} workers", older.size()),
-        older.size() == 1 ? "is" : "are"));
-  if (older.size() == asked) return std::vector<std::string>();
   return std::vector<std::string>(all.begin(), all.end());
 }
 
@@ -276,19 +264,26 @@ void Crew::call_lost() {
     if (address) {
       count(worker, true, peer_bytes_);
       place.address.address = *address;
+    } else if (is_other_version(address.error())) {
+      tell_obstacle(worker, address.error());
     }
     if (!address || !call(worker, {})) call_later(place);
   }
+}
+
+void Crew::tell_obstacle(std::uint32_t worker, const Error& error) {
+  Place& place = places_[worker];
+  // An unreachable worker has a new port, and so a new message, each time.
+  const bool is_told = is_other_version(error) || (place.is_missing && !is_unreachable(error));
+  if (is_told && std::exchange(place.obstacle, error.message) != error.message)
+    tell(fmt::format("{} cannot join: {}", name_of(worker), printable(place.obstacle, 400)));
 }
 
 void Crew::settle_call(const Answer& answer) {
   Place& place = places_[answer.worker];
   place.is_called = place.is_busy = false;
   if (const Status good = judge(answer); !good) {
-    // An unreachable worker has a new port, and so a new message, each time.
-    const bool has_answered = good.error().code != ErrorCode::kDisconnected && good.error().code != ErrorCode::kDeadlineExceeded;
-    if (place.is_missing && has_answered && std::exchange(place.obstacle, good.error().message) != good.error().message)
-      tell(fmt::format("{} cannot join: {}", name_of(answer.worker), printable(place.obstacle, 400)));
+    tell_obstacle(answer.worker, good.error());
     place.link->shutdown();
     return call_later(place);
   }

@@ -82,7 +82,7 @@ class Crew {
   std::vector<std::vector<std::byte>> fetch_states(bool commit);
   Result<std::vector<std::byte>> fetch_state(std::uint32_t worker, bool commit);
   Result<std::vector<float>> fetch_model(std::uint32_t worker, bool commit);
-  // Of that model, by worker; empty for those that are not able, too old or too late.
+  // Of that model, by worker; empty for those that are not able or too late.
   std::vector<Summary> summaries(std::span<const float> model);
   // Says goodbye to all that are there.
   void finish();
@@ -98,7 +98,7 @@ class Crew {
     bool is_called = false;   // its TRAIN_READY is awaited
     bool is_waiting = false;  // to be admitted
     bool is_missing = false;  // since the start
-    std::string obstacle;     // why, as it was last told
+    std::string obstacle;     // why it cannot join, as it was last told
     SteadyTime call_at{};     // not before
     SteadyTime heard_at{};    // its last sign of life while it is called
     bool is_silent = false;   // its call was ended for lack of one
@@ -129,6 +129,8 @@ class Crew {
   TrainSetup setup_message(std::uint32_t worker, std::size_t state_bytes) const;
   std::span<const std::byte> state_of(std::uint32_t worker) const;
   Status judge(const Answer& answer);
+  // Tells why a worker cannot join, unless that is known or says only that nobody has responded.
+  void tell_obstacle(std::uint32_t worker, const Error& error);
   void settle_call(const Answer& answer);
   void call_later(Place& place);
   std::optional<Answer> take(SteadyTime deadline);

@@ -491,6 +491,81 @@ TEST(Orphan, TheCoordinatorOfTheSameRunComesBackAndOfAnotherTakesOver) {
   EXPECT_EQ(victim.end(), ErrorCode{});
 }
 
+// Responds to every HELLO as a worker of protocol 1.
+class OtherVersionWorker {
+ public:
+  explicit OtherVersionWorker(Transport& transport)
+      : listener_(transport.listen({"127.0.0.1", 0}).value()), thread_([this] { serve(); }) {}
+  ~OtherVersionWorker() {
+    listener_->shutdown();
+    thread_.join();
+  }
+  Address address() const { return listener_->address(); }
+
+ private:
+  void serve() {
+    while (auto connection = listener_->accept(kNoDeadline)) {
+      Channel channel(std::move(*connection));
+      const auto hello = channel.await_hello(deadline_in(5s));
+      if (hello && channel.welcome({.version_max = 1, .version_min = 1, .name = "worker"}, *hello, nullptr, deadline_in(5s)))
+        channel.connection().finish(deadline_in(5s));
+    }
+  }
+
+  std::unique_ptr<Listener> listener_;
+  std::thread thread_;
+};
+
+void expect_other_version(const Error& error, const std::string& context) {
+  const Error refusal = wire::other_version("node 'worker'", 1);
+  EXPECT_EQ(error.code, ErrorCode::kDisconnected);
+  EXPECT_EQ(error.reason, ErrorReason::kOtherVersion);
+  EXPECT_EQ(error.fix, refusal.fix);
+  EXPECT_EQ(error.message, context + refusal.message);
+}
+
+TEST(OtherVersion, TheCoordinatorNamesTheWorker) {
+  const auto transport = make_loopback_transport();
+  const OtherVersionWorker other(*transport);
+  const auto report = run_training(test_job("{name: fedavg}", 1), {.transport = *transport,
+                                                                   .workers = {other.address()},
+                                                                   .model_file = "model",
+                                                                   .model = std::vector<float>(kModel, 0.0F),
+                                                                   .size = {kTestFeatures, 1}});
+  ASSERT_FALSE(report);
+  expect_other_version(report.error(), "worker 0: ");
+}
+
+TEST(OtherVersion, AWorkerPassesOnTheRefusalOfAnother) {
+  Victim victim;
+  const OtherVersionWorker other(victim.transport());
+  const auto channel = victim.call();
+  ASSERT_NE(channel, nullptr);
+  const Job job = test_job("{name: sync-sgd, batch: 10}", 2, 10, "exchange: ring\n");
+  EXPECT_EQ(ask<TrainReady>(*channel, setup_of(job), 5), "ok");
+  const std::vector<std::byte> model(4 * kModel);
+  const std::span<const std::byte> piece(model);
+  const TrainWork work{.members = {{0, "127.0.0.1:9"}, {1, to_string(other.address())}}};
+  ASSERT_TRUE(send_train(*channel, 1, work, {&piece, 1}, deadline_in(5s)));
+  const auto frame = channel->receive(deadline_in(20s));
+  ASSERT_TRUE(frame) << frame.error().message;
+  const auto update = decode_train<TrainUpdate>(*frame);
+  ASSERT_FALSE(update);
+  expect_other_version(update.error(), "worker 1: ");
+}
+
+TEST(OtherVersion, AReportedRefusalEndsTheRunWithoutRetriesOrOtherAdvice) {
+  const Job job = test_job("{name: sync-sgd, batch: 10}", 2, 30, "exchange: ring\ndeadlines: {patience: 3s}\n");
+  int attempts = 0;
+  const WithFake run = run_with_fake(job, [&](const FakeWorker::Asked& asked) {
+    ++attempts;
+    asked.answer(unreachable_member("worker 0", wire::other_version("node 'worker'", 1)));
+  });
+  ASSERT_FALSE(run.report);
+  expect_other_version(run.report.error(), "worker 0: ");
+  EXPECT_EQ(attempts, 1);
+}
+
 TEST(Strangers, WhoCallsWithoutEndDoesNotKeepTheCoordinatorOut) {
   Victim victim;
   for (int i = 0; i < 300; ++i) EXPECT_EQ(victim.call("worker-1"), nullptr);

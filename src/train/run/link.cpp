@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/limits.h"
 #include "net/transport/wait.h"
 #include "train/exchange/aggregate.h"
@@ -16,12 +17,9 @@ namespace tideline::train {
 namespace {
 
 Error with_port_hint(Error error, const Address& address) {
-  if (error.code == ErrorCode::kDeadlineExceeded || error.code == ErrorCode::kDisconnected)
-    error.message = fmt::format(
-        "cannot reach port {} of {} ({}); workers listen on ports that the system chooses, so a firewall must admit this machine "
-        "on all ports",
-        address.port, address.host, error.message);
-  return error;
+  if (!is_unreachable(error)) return error;
+  return with_fix(with_context(std::move(error), fmt::format("cannot reach port {} of {}", address.port, address.host)),
+                  "workers listen on ports that the system chooses, so a firewall must admit this machine on all ports");
 }
 
 }  // namespace
@@ -117,10 +115,10 @@ Result<Message> WorkerLink::receive(Answer& answer, std::uint64_t tag, std::uint
     return error;
   };
   if (frame.header.type == wire::FrameType::kError) {
-    const auto error = wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes);
-    if (!error) return refused(error.error());
-    if (const auto other = worker_of_name(error->node)) answer.at_fault = *other;
-    return refused({error->code, error->message});
+    const auto refusal = wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes);
+    if (!refusal) return refused(refusal.error());
+    if (const auto other = worker_of_name(refusal->error.node)) answer.at_fault = *other;
+    return refused(refusal->error);
   }
   auto message = decode_train<Message>(frame);
   if (!message) return refused(message.error());
@@ -142,16 +140,12 @@ Status WorkerLink::connect(Transport& transport, const MemberAddress& address, c
     channel_ = std::make_unique<Channel>(std::move(*connection));
     if (closing_) channel_->shutdown();
   }
-  TIDELINE_TRY(const wire::Hello theirs, channel_->greet(hello, deadline_in(limits::kHandshakeTimeout)));
-  capabilities_ = theirs.capabilities;
-  if (trains_head_ && (capabilities_ & kCapTrainSummaries) == 0)
-    return Error{ErrorCode::kUnsupported, "its tideline-train is too old to train a new head; update it"};
+  TIDELINE_CHECK_OK(channel_->greet(hello, deadline_in(limits::kHandshakeTimeout)));
   return {};
 }
 
 Answer WorkerLink::tell_classes(std::uint64_t tag, std::span<const std::byte> classes) {
   Answer answer;
-  if ((capabilities_ & kCapTrainClasses) == 0) return answer;
   constexpr TrainState kClasses{TrainFetch::What::kClasses};
   answer.status = send_train(*channel_, tag, kClasses, classes.empty() ? ConstPieces{} : ConstPieces{&classes, 1}, kNoDeadline);
   if (!answer.status) return answer;
@@ -261,7 +255,6 @@ void WorkerLink::fetch(std::uint64_t tag, TrainFetch message) {
 void WorkerLink::summarise(std::uint64_t tag, SharedBytes model) {
   give(tag, [this, model, tag] {
     Answer answer;
-    if ((capabilities_ & kCapTrainSummaries) == 0) return answer;
     const std::span<const std::byte> piece(*model);
     answer.status = send_train(*channel_, tag, TrainState{TrainFetch::What::kSummary}, {&piece, 1}, kNoDeadline);
     if (!answer.status) return answer;

@@ -36,8 +36,7 @@ struct Answer {
   std::vector<float> numbers;    // of an update, decoded; of a model
   double norm = 0;               // length of the update; not finite where a number of it is not
   std::vector<std::byte> bytes;  // of a state
-  // The class folders of its data; nothing from a worker of an older version, which numbers them itself.
-  std::optional<std::vector<std::string>> classes;
+  std::vector<std::string> classes;  // the class folders of its data
 };
 
 // Thread-safe.
@@ -74,7 +73,7 @@ class WorkerLink {
   void setup(std::uint64_t tag, TrainSetup message, SharedBytes classes, SharedBytes model, SharedBytes state);
   void work(std::uint64_t tag, TrainWork message, SharedBytes model);
   void fetch(std::uint64_t tag, TrainFetch message);
-  // The answer's bytes are a Summary; none from a worker that is too old.
+  // The answer's bytes are a Summary.
   void summarise(std::uint64_t tag, SharedBytes model);
   // Whose answer has a state of at most `bytes_max`.
   void stage(std::uint64_t tag, TrainStage message, SharedBytes state, std::uint64_t bytes_max);
@@ -99,7 +98,6 @@ class WorkerLink {
   const bool trains_head_;
   std::unique_ptr<UpdateCodec> codec_;
   std::size_t numbers_ = 0;
-  std::uint64_t capabilities_ = 0;   // of the worker; of the thread
   std::vector<std::byte> received_;  // the last update; of the thread, and kept because the next one takes as much
   AnswerQueue& answers_;
   const CancelToken hang_up_;  // while it is called

@@ -100,6 +100,7 @@ class PeerRun final : public TrainingRun {
       if (std::exchange(has_new_members_, false)) attempt = std::max(attempt, 1U);
       // Numbers that were put in by a failed attempt are there already.
       order(members, attempt, needs_model);
+      last_failure_ = {};
       needs_model = false;
       RoundRecord record;
       TIDELINE_TRY(const bool agreed, collect(members, record));
@@ -108,9 +109,8 @@ class PeerRun final : public TrainingRun {
         return record;
       }
       if (crew_.able().size() < members.size()) continue;
-      if (++in_vain == kAttemptsInVain)
-        return Error{ErrorCode::kDisconnected, fmt::format("round {} failed {} times: {}", round_ + 1, in_vain,
-                                                           round_ == 0 ? with_nat_hint(last_failure_) : last_failure_)};
+      if (is_other_version(last_failure_)) return last_failure_;
+      if (++in_vain == kAttemptsInVain) return failed_round(last_failure_, in_vain);
     }
   }
 
@@ -145,7 +145,7 @@ class PeerRun final : public TrainingRun {
         if (divides_columns(job_) && answer->status.error().code == ErrorCode::kInvalidArgument)
           return with_context(answer->status.error(), fmt::format("worker {}", answer->worker));
         agreed = false;
-        last_failure_ = answer->status.error().message;
+        if (!is_other_version(last_failure_)) last_failure_ = answer->status.error();
         if (answer->status.error().code != ErrorCode::kDisconnected && !answer->is_lost) punish(*answer);
         continue;
       }
@@ -170,7 +170,7 @@ class PeerRun final : public TrainingRun {
   bool uncommitted_ = false;
   bool has_new_members_ = false;
   std::set<std::uint32_t> accusers_;
-  std::string last_failure_;
+  Error last_failure_;
 };
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "core/base/limits.h"
 #include "net/transport/wait.h"
 #include "train/protocol/guarded.h"
+#include "train/protocol/members.h"
 
 namespace tideline::train {
 namespace {
@@ -162,7 +163,7 @@ void PeerNetwork::hang_up() {
 }
 
 Error PeerNetwork::out_of_reach(std::size_t rank, const Error& error) const {
-  return {ErrorCode::kDisconnected, fmt::format("worker {} is unreachable: {}", members_[rank].worker, error.message)};
+  return unreachable_member(fmt::format("worker {}", members_[rank].worker), error);
 }
 
 Status PeerNetwork::send_bytes(std::size_t to, std::uint32_t step, std::span<const std::byte> bytes) {

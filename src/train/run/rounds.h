@@ -37,6 +37,8 @@ class TrainingRun {
   Status wait_for_somebody();
   // Why an update cannot be used, if it cannot: what it says of itself, and numbers that are not finite.
   std::optional<std::string> fault_of(const Answer& answer) const;
+  // Ends a run between peers whose attempts of this round have all failed, the last one with `last`.
+  Error failed_round(Error last, std::uint32_t attempts) const;
   // Evaluates and saves where that is due; then the round is over. `record` has what happened; its bytes are filled in.
   Status finish_round(RoundRecord record);
   Status evaluate(RoundRecord& record);

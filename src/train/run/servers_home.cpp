@@ -55,7 +55,7 @@ class ServersHome final : public ModelHome {
       server.member = {static_cast<std::uint32_t>(job_.workers + s),
                        format_member_address({options_.servers[s], options_.node_of(job_.workers + s)})};
       if (const Status called = call(server, deadline); !called)
-        return Error{called.error().code, fmt::format("server {}: {}", s, called.error().message)};
+        return with_context(called.error(), fmt::format("server {} at {}", s, server.member.address));
     }
     TIDELINE_TRY(const auto states, first_states());
     for (std::size_t range = 0; range < ranges_.size(); ++range)
@@ -90,6 +90,8 @@ class ServersHome final : public ModelHome {
       TIDELINE_TRY(const bool lost_one, find_missing(answers));
       if (lost_one) continue;
       if (missing_.empty()) return {};
+      for (const Answer& answer : answers)
+        if (!answer.status && is_other_version(answer.status.error())) return answer.status;
       ++vain;
       ask_again(answers);
     }
@@ -175,11 +177,7 @@ class ServersHome final : public ModelHome {
     TIDELINE_TRY(const MemberAddress address, parse_member_address(server.member.address));
     TIDELINE_TRY(auto connection, connect_member(options_.transport, address, deadline));
     server.channel = std::make_unique<Channel>(std::move(connection));
-    TIDELINE_TRY(const wire::Hello theirs, server.channel->greet(crew_.hello(), deadline));
-    if (!job_.servers.name_space.empty() && (theirs.capabilities & kCapTrainNamespaces) == 0)
-      return Error{
-          ErrorCode::kUnsupported,
-          fmt::format("{} does not support `namespace`; start it with `tideline-train worker --serve`", server.member.address)};
+    TIDELINE_CHECK_OK(server.channel->greet(crew_.hello(), deadline));
     const std::string job = job_of_servers();
     const auto text = std::as_bytes(std::span(job));
     const TrainServe serve{.member = server.member.worker,

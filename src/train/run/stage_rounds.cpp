@@ -187,12 +187,11 @@ class StagedRun final : public TrainingRun {
       has_.clear();  // what they have now is of no round
       // Who is lost in every attempt and comes back each time is no way on either.
       if (crew_.able().size() < able.size() && ++losses <= job_.workers + kStageLossesMore) continue;
+      if (is_other_version(last_failure_)) return last_failure_;
       if (++in_vain < kStageAttemptsInVain) continue;
       // Whoever fails by itself again and again does so without blocks. Without samples there is nothing to go on with.
-      if (last_failed_ < first_workers_)
-        return Error{ErrorCode::kDisconnected, fmt::format("round {} failed {} times: {}", round_ + 1, in_vain,
-                                                           round_ == 0 ? with_nat_hint(last_failure_) : last_failure_)};
-      crew_.quarantine(last_failed_, last_failure_);
+      if (last_failed_ < first_workers_) return failed_round(last_failure_, in_vain);
+      crew_.quarantine(last_failed_, last_failure_.message);
       in_vain = 0;
     }
   }
@@ -260,8 +259,8 @@ class StagedRun final : public TrainingRun {
         const bool is_first = std::exchange(agreed, false);
         if (is_first) deadline = deadline_in(patience());
         // Whoever failed by itself, and not those who heard of it.
-        if (is_first || answer->status.error().code != ErrorCode::kDisconnected) {
-          last_failure_ = answer->status.error().message;
+        if (is_first || answer->status.error().code != ErrorCode::kDisconnected || is_other_version(answer->status.error())) {
+          last_failure_ = answer->status.error();
           last_failed_ = answer->worker;
         }
         if (answer->status.error().code != ErrorCode::kDisconnected && !answer->is_lost) punish(*answer);
@@ -279,8 +278,8 @@ class StagedRun final : public TrainingRun {
       const Answer& answer = answers.at(plan_.workers[member]);
       auto state = states_.read(blocks_of(plan_, member), answer.bytes);
       if (!state || !std::isfinite(answer.staged.loss)) {
-        last_failure_ = state ? "a loss that is not a number" : state.error().message;
-        crew_.quarantine(answer.worker, last_failure_);
+        last_failure_ = state ? Error{ErrorCode::kCorrupt, "a loss that is not a number"} : state.error();
+        crew_.quarantine(answer.worker, last_failure_.message);
         return false;
       }
       states.push_back(std::move(*state));
@@ -350,7 +349,7 @@ class StagedRun final : public TrainingRun {
   std::map<std::uint32_t, std::pair<BlockRange, std::uint64_t>> has_;  // the state of which blocks before which round
   std::set<std::uint32_t> accusers_;
   std::vector<std::uint32_t> last_able_;
-  std::string last_failure_;
+  Error last_failure_;
   std::uint32_t last_failed_ = 0;
   bool is_abandoned_ = false;      // cancelled while whoever has the samples was away
   std::optional<StagePlan> told_;  // without its first worker

@@ -10,6 +10,7 @@
 #include "core/base/buffer.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "core/platform/host.h"
 #include "net/transport/wait.h"
@@ -48,8 +49,7 @@ class Doorway {
   Result<std::unique_ptr<Channel>> coordinator(SteadyTime deadline) {
     std::unique_lock lock(mutex_);
     const bool has_come = wait_for(changed_, lock, deadline, [&] { return coordinator_ != nullptr || closed_; });
-    if (coordinator_ == nullptr)
-      return Error{ErrorCode::kDisconnected, has_come ? "interrupted" : "no coordinator has connected"};
+    if (coordinator_ == nullptr) return has_come ? Error{ErrorCode::kDisconnected, "interrupted"} : no_coordinator_;
     return std::move(coordinator_);
   }
   // The coordinator is gone: it may call again, and so may that of another run.
@@ -103,14 +103,14 @@ class Doorway {
       is_free_ = false;
     }
     lock.unlock();
-    wire::Hello ours{.role = wire::Role::kNode, .name = "worker"};
-    ours.capabilities |= kCapTrainClasses | kCapTrainSummaries;
+    const wire::Hello ours{.role = wire::Role::kNode, .name = "worker"};
     const Status welcomed = channel.welcome(ours, hello, refusal ? &*refusal : nullptr, deadline_in(limits::kHandshakeTimeout));
     lock.lock();
     if (!welcomed) {
       if (is_coordinator) {
         session_ = before;
         is_free_ = true;
+        if (is_other_version(welcomed.error())) no_coordinator_ = welcomed.error();
       }
       return nullptr;
     }
@@ -135,6 +135,7 @@ class Doorway {
   std::optional<wire::SessionId> session_;
   bool is_free_ = true;  // no coordinator holds it
   std::unique_ptr<Channel> coordinator_;
+  Error no_coordinator_{ErrorCode::kDisconnected, "no coordinator has connected"};
   Adopt adopt_;
   Greeters greeters_;
   CancelToken::Watch watch_;
@@ -193,7 +194,9 @@ class WorkerRun {
     if (done || is_broken_) return done;
     // Another member that sent what no member may is named; else it is this one's own failure.
     const auto accused = peers_ == nullptr ? std::nullopt : peers_->take_accused();
-    return channel_->send(id, wire::to_message(done.error(), worker_name(accused.value_or(worker_))), kNoDeadline);
+    Error error = with_node(done.error(), worker_name(worker_));
+    if (accused) error.node = worker_name(*accused);
+    return channel_->send(id, wire::ErrorMessage{std::move(error)}, kNoDeadline);
   }
 
   Status summarise(std::span<const std::byte> payload, std::uint64_t id) {
@@ -348,7 +351,11 @@ class WorkerRun {
     if (learner_ != nullptr) return Error{ErrorCode::kInvalidArgument, "this member is a worker already"};
     doorway_.let_in(nullptr);
     server_.reset();
-    TIDELINE_TRY(server_, RangeServer::make(options_.transport, session_, serve, payload));
+    TIDELINE_TRY(auto made, RangeServer::make(options_.transport, session_, serve, payload));
+    if (!made->settings().name_space.empty())
+      return with_fix({ErrorCode::kUnsupported, "this worker does not support `namespace`", ErrorReason::kMissingFeature},
+                      "start it with `tideline-train worker --serve`");
+    server_ = std::move(made);
     doorway_.let_in([server = server_.get()](std::uint32_t member, std::unique_ptr<Channel> channel) {
       server->adopt(member, std::move(channel));
     });

@@ -24,8 +24,7 @@ class Namespaces {
     Status admitted = authorise_role(channel.connection().identity(), member.has_value());
     if (const std::lock_guard lock(mutex_); admitted && member && !groups_.contains(hello.session))
       admitted = Error{ErrorCode::kNotFound, "this parameter server has no such job"};
-    wire::Hello ours{.role = wire::Role::kNode, .name = "parameter-server"};
-    ours.capabilities |= kCapTrainNamespaces;
+    const wire::Hello ours{.role = wire::Role::kNode, .name = "parameter-server"};
     if (!channel.welcome(ours, hello, admitted ? nullptr : &admitted.error(), deadline_in(limits::kHandshakeTimeout)))
       return nullptr;
     if (!member) {

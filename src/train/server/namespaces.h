@@ -14,8 +14,6 @@
 
 namespace tideline::train {
 
-// In the HELLO of such a server.
-inline constexpr std::uint64_t kCapTrainNamespaces = std::uint64_t{1} << 33;
 // A job occupies a greeter while it runs; the other half is left for handshakes.
 inline constexpr std::size_t kServerJobsMax = limits::kTrainGreetersMax / 2;
 

@@ -40,7 +40,7 @@ Status ServerCalls::ask_all(const std::vector<TrainWork::Member>& servers, const
   // Where one fails, the answers of others are still under way: their connections cannot go on either.
   const auto failed = [&](std::size_t k, const Error& error) {
     for (const TrainWork::Member& server : servers) hang_up(server.worker);
-    return Error{ErrorCode::kDisconnected, fmt::format("server {} is unreachable: {}", servers[k].worker, error.message)};
+    return unreachable_member(fmt::format("server {}", servers[k].worker), error);
   };
   for (std::size_t k = 0; k < servers.size(); ++k) {
     const auto channel = channel_to(servers[k], deadline);

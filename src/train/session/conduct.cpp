@@ -104,8 +104,7 @@ class WorkerProcesses {
     const SteadyTime deadline = deadline_in(limits::kTrainWorkerStart);
     for (Home& home : homes_)
       if (const Status up = listen_to(home, deadline); !up)
-        return Error{up.error().code,
-                     fmt::format("worker {} did not start: {}", home.first + home.addresses.size(), up.error().message)};
+        return with_context(up.error(), fmt::format("worker {} did not start", home.first + home.addresses.size()));
     return {};
   }
   // Of all workers, and behind them the servers. REQUIRES: wait() was good.
@@ -474,7 +473,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
     std::iota(rows.begin(), rows.end(), 0U);
     if (job.recordings && !job.classes.empty()) TIDELINE_CHECK_OK(take_classes(job, *model, job.classes, test, {}));
     if (const Status fits = model->fits(test, rows); !fits)
-      return Error{fits.error().code, fmt::format("the test data: {}", fits.error().message)};
+      return with_context(fits.error(), "the test data");
   }
   // Of a model in stages each worker is sent the weights of its own blocks, round by round.
   std::string sent = for_workers;

@@ -1,10 +1,13 @@
 #include <array>
+#include <optional>
 #include <string>
 
+#include <fmt/format.h>
+
 #include "core/base/error_reason.h"
-#include "core/base/newer_model.h"
 #include "core/base/text.h"
 #include "models/engine/onnxruntime/ort.h"
+#include "models/engine/zero_feature.h"
 
 namespace tideline::ort {
 namespace {
@@ -58,6 +61,40 @@ ErrorCode code_of(OrtErrorCode code, std::string_view message) {
   }
 }
 
+struct VersionRefusal {
+  std::string_view kind;
+  std::string_view start;
+  std::string_view before_found;
+  std::string_view before_limit;
+};
+
+constexpr auto kVersionRefusals = std::to_array<VersionRefusal>({
+    {"IR version", "Unsupported model IR version", "IR version: ", "max supported IR version: "},
+    {"opset", "ONNX Runtime only *guarantees* support", "Opset ", "is till opset "},
+});
+
+std::string_view digits_after(std::string_view text, std::string_view marker) {
+  const std::size_t at = text.find(marker);
+  if (at == std::string_view::npos) return {};
+  text.remove_prefix(at + marker.size());
+  return text.substr(0, text.find_first_not_of("0123456789"));
+}
+
+// ONNX Runtime's refusal of a model that is newer than itself, reworded. Nothing for any other message.
+std::optional<Error> newer_model_error(std::string_view message) {
+  for (const VersionRefusal& refusal : kVersionRefusals) {
+    const std::size_t at = message.find(refusal.start);
+    if (at == std::string_view::npos) continue;
+    const std::string_view found = digits_after(message.substr(at), refusal.before_found);
+    const std::string_view limit = digits_after(message.substr(at), refusal.before_limit);
+    if (found.empty() || limit.empty()) continue;
+    return with_fix({ErrorCode::kUnsupported, fmt::format("ONNX Runtime is too old for {} {}", refusal.kind, found),
+                     ErrorReason::kMissingFeature},
+                    fmt::format("update Tideline on that machine, or export the model with {} {} or earlier", refusal.kind, limit));
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 Error error_of(OrtErrorCode ort_code, std::string_view message, std::string_view doing) {
@@ -65,18 +102,18 @@ Error error_of(OrtErrorCode ort_code, std::string_view message, std::string_view
   if (contains_any(message, {"Failed to write external initializers", "Protobuf serialization failed"}))
     return Error{ErrorCode::kOverloaded,
                  "cannot write the profile's temporary files: set TMPDIR to a folder with free space"};
-  if (const auto explained = explain_newer_model(message))
-    return Error{ErrorCode::kUnsupported, std::string(doing) + " the model: " + trimmed(*explained),
-                 ErrorReason::kNodeTooOld};
+  if (auto newer = newer_model_error(message)) return with_context(std::move(*newer), std::string(doing) + " the model");
+  // "indices element out of data bounds, idx=N must be within the inclusive range [-1,0]"
+  if (contains_any(message, {fmt::format("idx={} ", kZeroFeatureIndex)})) return zero_feature_error();
   const ErrorCode code = code_of(ort_code, message);
   // What the arena throws (arena.h) says nothing to a user.
   const bool is_ours = message.find("bad_alloc") != std::string_view::npos;
   std::string text =
       std::string(doing) + " the model: " + (is_ours ? "it needs more memory than is available" : trimmed(message));
   if (code == ErrorCode::kOverloaded) text += " (the engine's memory limit; raise it or use a smaller input)";
-  if (contains_any(message, {"Could not find an implementation"}))
-    text += "; export the model with an earlier opset, or with other types for that operator";
-  return Error{code, std::move(text), is_ours ? ErrorReason::kMemoryLimit : ErrorReason::kNone};
+  Error error{code, std::move(text), is_ours ? ErrorReason::kMemoryLimit : ErrorReason::kNone};
+  if (!contains_any(message, {"Could not find an implementation"})) return error;
+  return with_fix(std::move(error), "export the model with an earlier opset, or with other types for that operator");
 }
 
 DType dtype_of(ONNXTensorElementDataType type) {
