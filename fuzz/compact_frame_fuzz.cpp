@@ -41,7 +41,7 @@ void repair(std::span<std::byte> bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
-  const wire::Hello hello{.role = wire::Role::kNode, .capabilities = wire::kCapCompactFrames, .name = "peer"};
+  const wire::Hello hello{.role = wire::Role::kNode, .name = "peer"};
   std::vector<std::byte> bytes(reinterpret_cast<const std::byte*>(data) + 1, reinterpret_cast<const std::byte*>(data) + size);
   if ((data[0] & 1) != 0) repair(bytes);
 

@@ -1,5 +1,5 @@
 // Any bytes as a stream of frames. The first byte says in what pieces they arrive and whether the checksums are made right first,
-// as a liar would: a fuzzer does not guess CRCs. What is accepted must be written again as it was read.
+// as a liar would: a fuzzer does not guess CRCs. What is accepted must come back when it is written and read again.
 #include <cstdlib>
 #include <vector>
 
@@ -9,6 +9,7 @@
 #include "net/wire/piece_messages.h"
 #include "net/wire/private_messages.h"
 #include "net/wire/reserve.h"
+#include "net/wire/stored_messages.h"
 #include "net/wire/stream_messages.h"
 #include "stranger.h"
 
@@ -40,7 +41,15 @@ void check_round_trip(const Frame& frame) {
     return;
   }
   std::vector<std::byte> meta;
-  if (!wire::encode(*message, meta) || !std::equal(meta.begin(), meta.end(), frame.meta.begin(), frame.meta.end())) std::abort();
+  if (!wire::encode(*message, meta) || wire::decode<Message>(meta, frame.header.payload_bytes).value() != *message) std::abort();
+}
+
+void check_stored_result(const Frame& frame) {
+  const auto result = wire::decode_stored(frame.meta, frame.header.payload_bytes);
+  if (!result) return;
+  std::vector<std::byte> head;
+  if (!wire::encode_stored(*result, head) || wire::decode_stored(head, frame.header.payload_bytes).value() != *result)
+    std::abort();
 }
 
 template <class... Messages>
@@ -60,16 +69,15 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto frame = channel.receive(kNoDeadline);
     if (!frame) break;
     using namespace wire;
-    check_all<ErrorMessage, Ping, Pong, Goodbye, HasSegments, SegmentsMissing, PutSegment, SegmentProgress, Install, Installed,
-              Uninstall, Uninstalled, InstallProgram, ProgramInstalled, Forward, Run, RunResult, Cancel, Credit, GetAnswer,
-              AnswerPiece, GetStatus, NodeStatus, HireWorkers, WorkersHired, StartStream, EndStream, ReadStreams, StreamNews,
-              MeasureModel, GetProfile, ProfilePiece>(*frame);
+    check_all<ErrorMessage, Ping, Pong, Goodbye, HasSegments, SegmentsMissing, PutSegment, SegmentProgress, Uninstall,
+              Uninstalled, InstallProgram, ProgramInstalled, Forward, Run, RunResult, Credit, GetAnswer, AnswerPiece, GetStatus,
+              NodeStatus, HireWorkers, WorkersHired, StartStream, EndStream, ReadStreams, StreamNews, MeasureModel, GetProfile,
+              ProfilePiece>(*frame);
     check_all<PrivateOpen, PrivateCircuit, PrivateReady, PrivateDeal, PrivateFetch, PrivateMaterial, PrivateBegin, PrivateRound>(
         *frame);
     check_all<SessionControl, WatchStatus, Reserve>(*frame);
     check_all<OfferPieces, PiecesHeld, FetchModel, FetchProgress>(*frame);
-    if (const auto error = wire::decode<ErrorMessage>(frame->meta, 0); error && to_error(*error).code != error->code)
-      std::abort();
+    check_stored_result(*frame);
     const auto run = decode<Run>(*frame);
     if (run) {
       std::size_t used = 0;

@@ -44,7 +44,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     // One HELLO has one encoding.
     const auto again = wire::encode_hello(*theirs);
     if (!again || !std::equal(again->begin(), again->end(), bytes.begin())) std::abort();
-    const auto agreed = wire::agree_version(ours, *theirs);
+    const auto agreed = wire::check_version("it", *theirs);
     const Status welcomed = node.welcome(ours, *theirs, nullptr, kNoDeadline);
     if (agreed.has_value() != welcomed.has_value()) std::abort();
     ours.session = theirs->session;

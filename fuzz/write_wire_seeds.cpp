@@ -2,7 +2,6 @@
 // under DIR/compact_frame, as the fuzz targets read them.
 #include <array>
 #include <cstdio>
-#include <cstring>
 #include <fstream>
 
 #include "net/wire/compact_frame.h"
@@ -10,6 +9,7 @@
 #include "net/wire/piece_messages.h"
 #include "net/wire/reserve.h"
 #include "net/wire/samples.h"
+#include "net/wire/stored_messages.h"
 
 using namespace tideline;
 using namespace tideline::wire;
@@ -27,10 +27,7 @@ void write_message(const std::string& path, const Message& message) {
   FrameHeader header{.type = Message::kType, .request_id = 42, .payload_bytes = Samples(0).payload_for(message)};
   std::vector<std::byte> bytes(kFrameHeaderBytes);
   if (!encode(message, bytes)) return;
-  header.meta_bytes = static_cast<std::uint32_t>(bytes.size() - kFrameHeaderBytes);
-  bytes.resize(frame_head_bytes(header.meta_bytes));
-  header.meta_crc32c = crc32c(std::span(bytes).subspan(kFrameHeaderBytes));
-  std::memcpy(bytes.data(), encode_frame_header(header).data(), kFrameHeaderBytes);
+  complete_frame_head(header, bytes);
   bytes.resize(bytes.size() + header.payload_bytes, std::byte{0x5a});
   write(path, bytes);
 }
@@ -51,7 +48,6 @@ void write_frame(const std::string& folder) {
   write_message(folder + "/frame/" + std::string(to_string(Message::kType)), message);
 }
 
-// What has a codec or a share is beside the message as version 1 wrote it, which stays as it is.
 void write_coded_frames(const std::string& folder) {
   ProgramStage stage{.id = 3, .inputs = {"x"}, .outputs = {"x"}};
   stage.codec_in = {Scheme::kInt8PerChannel, Packing::kZstd};
@@ -75,11 +71,6 @@ void write_coded_frames(const std::string& folder) {
   stage.gates.push_back(cache);
   stage.hears_caches = true;
   write_message(folder + "/frame/INSTALL_PROGRAM-caches", InstallProgram{.epoch = 7, .stages = {stage}});
-  ProgramStage sharing = stage;
-  sharing.gates.back().cache->max_age_ms = 10'000;
-  sharing.gates.back().cache->shared = SharedCache{.name = "lobby", .results = sha256("results"), .member = 7};
-  sharing.relays_ages = sharing.relays_sharing = true;
-  write_message(folder + "/frame/INSTALL_PROGRAM-shared-cache", InstallProgram{.epoch = 7, .stages = {sharing}});
   write_message(folder + "/frame/RESULT-shared-hit", RunResult{.epoch = 7, .caches = {{.age_ms = 5, .is_shared = true}}});
   StageGate asks{.ending = StageGate::kAsks, .tensors = {"y"}};
   asks.ask = StageAsk{.patience_ms = 200, .present = {"present", DType::kFloat32, {1}}};
@@ -93,7 +84,6 @@ void write_coded_frames(const std::string& folder) {
   write_message(folder + "/frame/RUN-quantiser", Run{.epoch = 7, .deadline_us = 1000, .tensors = {tensor}, .quantiser = 36});
   const Urgency urgency{.has_deadline = true, .grace_ms = 500, .priority = 3, .fleet = 9, .cores = CoreUse::kAll};
   write_message(folder + "/frame/RUN-urgency", Run{.epoch = 7, .deadline_us = 1000, .tensors = {tensor}, .urgency = urgency});
-  write_message(folder + "/frame/MEASURE_MODEL-speeds", MeasureModel{.wants_speeds = true});
   write_message(folder + "/frame/PROFILE_PIECE-cores", ProfilePiece{.cores = 4});
   RunResult result{.epoch = 7, .tensors = {tensor}};
   result.stages.push_back({.node = "server", .stage = 3, .compute_ns = 5, .decode_ns = 6, .encode_ns = 7});
@@ -108,13 +98,16 @@ void write_coded_frames(const std::string& folder) {
   write_message(folder + "/frame/PIECES_HELD", PiecesHeld{10, false, {0, 1}});
   write_message(folder + "/frame/FETCH_MODEL", FetchModel{"owner/name", std::string(40, 'a'), sha256("model"), 100});
   write_message(folder + "/frame/FETCH_PROGRESS", FetchProgress{10, false});
+  std::vector<std::byte> stored(kFrameHeaderBytes);
+  const StreamAnswer failed{.failed = 1,
+                            .why = with_fix({ErrorCode::kDisconnected, "gone", ErrorReason::kDraining, "edge"}, "wait")};
+  (void)encode_stored({failed, 7, 8}, stored);
+  complete_frame_head({.type = FrameType::kStreamNews}, stored);
+  write(folder + "/frame/stored-failure", stored);
   write_message(folder + "/frame/SESSION", SessionControl{});
   write_message(folder + "/frame/WATCH_STATUS", WatchStatus{250});
   write_message(folder + "/frame/RESERVE",
                 Reserve{.path = {"server"}, .stages = {{1, {500'000, 100, 10, 20}}, {3, {}}}, .claim = FleetClaim{}});
-  NodeStatus status{.name = "server", .version = "0.1.0", .engine = "ONNX Runtime"};
-  add_sample_health(status);
-  write_message(folder + "/frame/NODE_STATUS-health", status);
 }
 
 // Each codec reachable in one step, and a tensor for each to be encoded.
@@ -180,10 +173,10 @@ void write_frames(const std::string& folder) {
 int main(int argc, char** argv) {
   if (argc != 2) return 2;
   const std::string folder = argv[1];
-  write_frames<ErrorMessage, Ping, Pong, Goodbye, HasSegments, SegmentsMissing, PutSegment, SegmentProgress, Install, Installed,
-               Uninstall, Uninstalled, InstallProgram, ProgramInstalled, Forward, Run, RunResult, Cancel, Credit, GetAnswer,
-               AnswerPiece, GetStatus, NodeStatus, HireWorkers, WorkersHired, StartStream, EndStream, ReadStreams, StreamNews,
-               MeasureModel, GetProfile, ProfilePiece>(folder);
+  write_frames<ErrorMessage, Ping, Pong, Goodbye, HasSegments, SegmentsMissing, PutSegment, SegmentProgress, Uninstall,
+               Uninstalled, InstallProgram, ProgramInstalled, Forward, Run, RunResult, Credit, GetAnswer, AnswerPiece, GetStatus,
+               NodeStatus, HireWorkers, WorkersHired, StartStream, EndStream, ReadStreams, StreamNews, MeasureModel, GetProfile,
+               ProfilePiece>(folder);
   write_coded_frames(folder);
   write_compact_frames<Ping>(folder);
   write_compact_frames<Run>(folder);
@@ -194,10 +187,7 @@ int main(int argc, char** argv) {
   hello.role = Role::kNode;
   hello.name = "edge";
   write(folder + "/handshake/node", encode_hello(hello).value());
-  hello.status = static_cast<std::uint16_t>(ErrorCode::kOverloaded);
-  hello.message = "256 connections are open";
-  write(folder + "/handshake/refusal", encode_hello(hello).value());
-  hello.status = 0;
+  write(folder + "/handshake/refusal", encode_refusal(hello, {ErrorCode::kOverloaded, "256 connections are open"}).value());
   hello.version_min = hello.version_max = 9;
   write(folder + "/handshake/future", encode_hello(hello).value());
   return 0;

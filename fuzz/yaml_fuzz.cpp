@@ -25,13 +25,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     for (OutputStep& step : steps) step.score_margin = 0;
     if (!again || *again != steps) std::abort();
   }
-  if (const auto config = parse_model_config(text, "model.yaml"); config && !config->gates.empty())
-    if (!parse_model_config(without_gates(text), "for nodes")) std::abort();
   if (const auto config = parse_model_config(text, "model.yaml"); config && !config->variants.empty())
     if (!parse_model_config(without_variants(text), "for nodes")) std::abort();
   if (const auto config = parse_model_config(text, "model.yaml"); config && !config->named_values.empty()) {
     const auto again = parse_value_sections(write_value_sections(config->named_values));
-    if (!again || *again != config->named_values || !parse_model_config(without_values(text), "for nodes")) std::abort();
+    if (!again || *again != config->named_values) std::abort();
   }
   // A node reads this section from the segments that it is sent.
   if (const auto section = parse_noise_section(text)) {

@@ -148,8 +148,6 @@ End end_of(const Session& session, const http_client::Client& request) {
   return {why, failure_kind(session, status == 401), std::min(request.retry_after(), kRetryAfterMax)};
 }
 
-std::string unusable_picture(const Error& error) {
-  return fmt::format("the camera's frames are unusable: {}", error.message);
-}
+std::string unusable_picture(const Error& error) { return fmt::format("the camera's frames are unusable: {}", error.message); }
 
 }  // namespace tideline::camera

@@ -51,9 +51,9 @@ int main(int argc, char** argv) {
     return tideline::app::run(argc, argv);
   } catch (const std::bad_alloc&) {
     fmt::print(stderr, "tideline: out of memory\n");
-    return tideline::app::kExitResourceLimit;
+    return tideline::kExitResourceLimit;
   } catch (const std::exception& error) {
     fmt::print(stderr, "tideline: internal error: {}\n", error.what());
-    return tideline::app::kExitFailure;
+    return tideline::kExitFailure;
   }
 }

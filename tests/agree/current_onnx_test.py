@@ -93,7 +93,7 @@ class CurrentOnnx(Case):
                                             "g (float[1, 3, 32, 32] x) => (float[1, 3, 32, 32] y) { y = Relu(x) }")
             for options in (), ("--input", photo):
                 message = self.run_model(model, *options, code=3)
-                self.assertRegex(message, rf"model: ONNX Runtime is too old for {kind} \d0: update .* {kind} \d+ or earlier$")
+                self.assertRegex(message, rf"model: ONNX Runtime is too old for {kind} \d0; update .* {kind} \d+ or earlier$")
                 self.assertNotIn("model.yaml", message)
 
 

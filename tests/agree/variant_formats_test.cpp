@@ -1,4 +1,4 @@
-// Goal: model.yaml, profiles, plans and stream messages carry variants, and stay as earlier releases know them without any.
+// Goal: model.yaml, profiles and plans carry variants, and are written as before without any.
 #include <string>
 #include <utility>
 #include <vector>
@@ -7,7 +7,6 @@
 #include <gtest/gtest.h>
 
 #include "models/model/model_config.h"
-#include "net/wire/stream_messages.h"
 #include "planning/plan/plan.h"
 #include "planning/profile/variant_profiles.h"
 
@@ -75,21 +74,6 @@ TEST(VariantFormats, ProfilesAndPlansKeepThem) {
   EXPECT_EQ(parse_plan(write_plan(plan), "plan.json").value(), plan);
   plan.exit = "early";
   EXPECT_FALSE(parse_plan(write_plan(plan), "plan.json"));
-}
-
-std::vector<std::byte> meta_of(const wire::StreamNews& news) {
-  std::vector<std::byte> meta;
-  EXPECT_TRUE(wire::encode(news, meta));
-  return meta;
-}
-
-TEST(VariantFormats, StoredResultsNameThemOnlyToPeersThatKnowThem) {
-  const wire::StreamNews plain{.streams = {{.answers = {{.number = 1}, {.number = 2}}}}};
-  wire::StreamNews news = plain;
-  news.streams[0].answers[1].variant = "int8";
-  EXPECT_EQ(wire::decode<wire::StreamNews>(meta_of(news), 0).value(), news);
-  wire::cut_for(~wire::kCapStreamVariants, news);
-  EXPECT_EQ(meta_of(news), meta_of(plain));
 }
 
 }  // namespace

@@ -42,7 +42,7 @@ class WithoutLibraries(DeviceTest):
                           ("plan", "--cluster", "site.yaml", *MODEL, "--measure-here"),
                           ("local", "run", "site.yaml", *MODEL, "--links", "none")):
                 with self.subTest(words=words):
-                    self.assertRegex(self.tideline(*words, exit_code=3).stderr, f"cannot use device {device}: .*Fix: ")
+                    self.assertRegex(self.tideline(*words, exit_code=3).stderr, f"cannot use device {device}: .*; ")
             failed = self.tideline("local", "up", "site.yaml", "--links", "none", exit_code=5)
             self.assertIn(f"cannot use device {device}", failed.stderr)
 

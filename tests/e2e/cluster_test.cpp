@@ -468,8 +468,8 @@ TEST_F(ClusterTest, CallersThatStayTakeNoMemory) {
         return;
       }
     };
-    ASSERT_TRUE(channel.send(1, wire::Install{.epoch = 1, .inputs = {"x"}, .outputs = {"x"}}, {}, deadline_in(kTimeout)));
-    answer(wire::FrameType::kInstalled);
+    ASSERT_TRUE(channel.send(1, wire::InstallProgram{1, {{.inputs = {"x"}, .outputs = {"x"}}}}, {}, deadline_in(kTimeout)));
+    answer(wire::FrameType::kProgramInstalled);
     const wire::Run run{.epoch = 1,
                         .deadline_us = 10'000'000,
                         .tensors = {need(wire::wire_tensor(0, DType::kUint8, std::vector<std::int64_t>{40'000'000}), "tensor")}};

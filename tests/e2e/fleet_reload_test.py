@@ -254,7 +254,7 @@ class FleetReload(unittest.TestCase):
 
     def test_an_earlier_release_is_named_as_the_cause(self):
         refusal = {"ok": False, "code": 1,
-                   "message": "the request: command: expected status, submit, remove, down, found 'reload'"}
+                   "message": "the request: top level: unknown key 'protocol'"}
         listener = self.enterContext(socket.socket(socket.AF_UNIX))
         listener.bind(str(self.folder / "fleet.yaml.sock"))
         listener.listen()
@@ -266,8 +266,8 @@ class FleetReload(unittest.TestCase):
 
         threading.Thread(target=refuse, daemon=True).start()
         done = tideline("fleet reload fleet.yaml", exit_code=None, cwd=self.folder)
-        self.assertEqual(done.returncode, 3)
-        self.assertIn("too old for this: restart", done.stderr)
+        self.assertEqual(done.returncode, 5)
+        self.assertIn("the coordinator speaks protocol 1, and this release protocol 2; stop it", done.stderr)
 
 
 if __name__ == "__main__":

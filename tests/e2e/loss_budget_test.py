@@ -339,7 +339,7 @@ class LossBudget(BudgetSite):
         self.start_site(shutil.copy(BINARY, alone))
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
-            self.wait_for_line("(?s)planned without h264:qpN.*planned without H.264")
+            self.wait_for_line("planned without H.264")
             self.wait_for_line("within the budget")
             # A reload brings all stored options. The second one also restarts the task.
             for rate in "40/s", "39/s":
@@ -347,7 +347,7 @@ class LossBudget(BudgetSite):
                 self.write_fleet(profiles=PROFILES)
                 self.tideline("fleet reload fleet.yaml")
                 wait_for(self.log, lambda: self.door()["state"] == "running")
-            self.assertEqual(re.findall(r"planned without (\S+):", self.log()), ["h264:qpN", "H.264"])
+            self.assertEqual(re.findall(r"planned without (\S+):", self.log()), ["H.264"])
 
     def test_an_adaptive_run_steps_back(self):
         # Loopback is faster than the declared uplink, so a planned switch would leave video before it is checked.

@@ -2,13 +2,12 @@
 import json
 import os
 import random
-import struct
 import subprocess
 import unittest
 
 import numpy
 import onnx
-from harness import Case, Proxy
+from harness import Case, Proxy, wire
 from onnx import numpy_helper
 
 EC_KEY = "ec -pkeyopt ec_paramgen_curve:P-256"
@@ -30,17 +29,6 @@ policy = any
 commonName = optional
 organizationalUnitName = optional
 """
-
-
-def hello():
-    """A client's HELLO for a DATA connection."""
-    body = struct.pack("<8sHHBBHQ16s64s148x", b"TIDELINE", 1, 1, 1, 1, 0, 0, os.urandom(16), b"\x06caller")
-    crc = 0xFFFFFFFF
-    for byte in body:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return body + struct.pack("<I", crc ^ 0xFFFFFFFF)
 
 
 class Tls(Case):
@@ -108,7 +96,7 @@ class Tls(Case):
             words += f" -cert {holder}.crt -key {holder}.key -cert_chain {'foreign' if holder == 'stranger' else 'branch'}.crt"
         with subprocess.Popen(["timeout", "60", "openssl", *f"{words} {options}".split()], cwd=self.folder, stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE) as client:
-            os.write(client.stdin.fileno(), hello())
+            os.write(client.stdin.fileno(), wire.hello("caller"))
             reply = client.stdout.read(256)
             if reply:
                 client.terminate()

@@ -172,7 +172,7 @@ class HeadOnNodes(Photos):
         self.addCleanup(proxy.close)
         write_json(self.folder / "cluster.yaml", {"nodes": [{"name": "a", "tier": "edge", "address": proxy.address}]})
         done = self.tideline("train model.onnx --new-head own --cluster cluster.yaml", exit_code=None)
-        self.assertRegex(done.stderr, r"cannot reach port \d+ of 127.0.0.2 .* firewall")
+        self.assertRegex(done.stderr, r"cannot reach port \d+ of 127.0.0.2: .* firewall")
 
     def test_nodes_that_were_off_or_empty_join_a_job(self):
         self.nodes["b"].stop()

@@ -9,24 +9,11 @@ import numpy
 import onnx
 import onnx.helper
 import onnx.numpy_helper
-from harness import Case
+from harness import Case, wire
 
 HOLDERS = {"gw1": "node", "gw2": "node", "alice": "caller", "bob": "caller", "watcher": "observer"}
 PERMISSION_DENIED = 12
 HIRE_WORKERS, WORKERS_HIRED = 50, 51
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-    return crc ^ 0xFFFFFFFF
-
-
-def with_crc(data):
-    return data + struct.pack("<I", crc32c(data))
 
 
 def write_model(path, random):
@@ -78,7 +65,7 @@ class TrainOverTls(Case):
         with context.wrap_socket(socket.create_connection(("127.0.0.1", port), timeout=120)) as connection:
             stream = connection.makefile("rwb")
         self.addCleanup(stream.close)
-        stream.write(with_crc(struct.pack("<8sHHBBHQ16s64p148p", b"TIDELINE", 1, 1, 1, 1, 0, 0, b"s" * 16, name.encode(), b"")))
+        stream.write(wire.hello(name, session=b"s" * 16))
         stream.flush()
         status, reason = struct.unpack("<14xH88x148p4x", stream.read(256))
         return stream, status, reason.decode()
@@ -102,11 +89,10 @@ class TrainOverTls(Case):
     def test_a_worker_obeys_only_the_identity_that_hired_it(self):
         node, status, _ = self.greet("alice", int(self.addresses["gw1"].split(":")[1]), "coordinator")
         self.assertEqual(status, 0)
-        meta = struct.pack("<IIH", 0, 1, 8) + b"npy:data"
-        padded = meta.ljust(24, b"\0")
-        node.write(with_crc(struct.pack("<4sHHQQIII", b"TLF1", HIRE_WORKERS, 0, 1, 0, len(meta), crc32c(padded), 0)) + padded)
+        node.write(wire.frame(HIRE_WORKERS, struct.pack("<IIH", 0, 1, 8) + b"npy:data"))
         node.flush()
-        kind, port = struct.unpack("<4xH36xH20x", node.read(64))
+        kind, meta, _ = wire.response(wire.frames(node))
+        [port] = struct.unpack("<2xH", meta)
         self.assertEqual(kind, WORKERS_HIRED)
         for holder, name, expected in (("bob", "coordinator", "another identity"), ("gw2", "coordinator", "another identity"),
                                        ("watcher", "coordinator", "role caller"), ("bob", "worker-1", "role node")):

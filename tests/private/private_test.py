@@ -14,7 +14,7 @@ import unittest
 
 import numpy as np
 import onnx
-from harness import BINARY, TIMEOUT_S, Case, Node, Service, own_loopback_address, wait_for, write_json
+from harness import BINARY, TIMEOUT_S, Case, Node, Service, own_loopback_address, wait_for, wire, write_json
 from onnx import helper, numpy_helper
 from PIL import Image
 
@@ -96,7 +96,7 @@ class Private(Case):
     def setUp(self):
         shutil.rmtree(self.folder / "out", ignore_errors=True)
         for each in self.taps.values():
-            each.frames, each.on_frame, each.looks_old = [], None, False
+            each.frames, each.on_frame = [], None
 
     @classmethod
     def node(cls, name, port, *options):
@@ -164,7 +164,7 @@ class Private(Case):
         self.assertIn(traces_of(WEIGHTS["conv"])[2], (self.folder / "weights/net.weights").read_bytes())
         self.assertEqual((self.folder / "weights/net.weights").stat().st_mode & 0o077, 0)
         # Beside the protocol only heartbeats, credit, and the errors of a retry; the dealer gets the circuit and nothing else.
-        self.assertLessEqual({frame.type for frame in frames}, {tap.ERROR, 2, 3, 5, tap.CREDIT, *range(tap.OPEN, tap.ROUND + 1)})
+        self.assertLessEqual({frame.type for frame in frames}, {wire.ERROR, 2, 3, 5, wire.CREDIT, *range(tap.OPEN, tap.ROUND + 1)})
         self.assertEqual({frame.type for frame in self.taps["dealer"].frames if frame.is_request and frame.payload}, {tap.CIRCUIT})
 
     def test_server_and_dealer_are_killed_within_requests(self):
@@ -314,9 +314,9 @@ class Private(Case):
                 other = others.enter_context(contextlib.closing(tap.Client((HOST, PORTS["other_dealer"]), "caller")))
                 self.assertEqual(other.call(tap.CIRCUIT, order.meta, order.payload)[0], tap.READY)
                 kind, meta, _ = other.call(tap.DEAL)
-                if kind == tap.ERROR:
+                if kind == wire.ERROR:
                     break
-            self.assertEqual((kind, struct.unpack_from("<H", meta)[0]), (tap.ERROR, OVERLOADED))
+            self.assertEqual((kind, struct.unpack_from("<H", meta)[0]), (wire.ERROR, OVERLOADED))
             device.start()
         self.assertEqual(device.process.wait(TIMEOUT_S), 0)
         self.check_results()
@@ -329,10 +329,10 @@ class Private(Case):
 
         def error_of(client, ticket):
             kind, meta, _ = client.call(tap.FETCH, ticket)
-            return struct.unpack_from("<H", meta)[0] if kind == tap.ERROR else None
+            return struct.unpack_from("<H", meta)[0] if kind == wire.ERROR else None
 
-        self.assertEqual(device.call(tap.CIRCUIT, order.meta, order.payload[:-1])[0], tap.ERROR)
-        self.assertEqual(device.call(tap.DEAL)[0], tap.ERROR)
+        self.assertEqual(device.call(tap.CIRCUIT, order.meta, order.payload[:-1])[0], wire.ERROR)
+        self.assertEqual(device.call(tap.DEAL)[0], wire.ERROR)
         self.assertEqual(device.call(tap.CIRCUIT, order.meta, order.payload)[0], tap.READY)
         replaced, ticket = (device.call(tap.DEAL)[1][:32] for _ in range(2))
         self.assertEqual(error_of(server, replaced), NOT_FOUND)
@@ -390,10 +390,6 @@ class Private(Case):
         write_json(self.folder / "other.yaml", cluster(address("other"), address("dealer_tap")))
         self.start_node("server", "other", "--dealer")
         self.refused("node 'server' is a dealer", *self.run_arguments("net.onnx", "other.yaml"))
-        for name, each in self.taps.items():
-            each.looks_old = True
-            self.refused(f"node '{name}' is too old", *self.run_arguments("net.onnx"))
-        self.assertFalse(self.taps["server"].of(tap.OPEN))
         self.start_node("dealer", "other_dealer")
         write_json(self.folder / "other.yaml", cluster(address("server_tap"), address("other_dealer")))
         self.refused("node 'dealer' is no dealer", *self.run_arguments(site="other.yaml"))

@@ -3,7 +3,6 @@
 import json
 import signal
 import subprocess
-import time
 import unittest
 
 import numpy as np
@@ -151,14 +150,6 @@ class NodeTiles(SiteTest):
 
     def test_a_recording_waits_for_its_gateway_without_the_coordinator(self):
         self.expect_whole_recording(lambda hub: hub.stop(signal.SIGKILL), Service.start)
-
-    def test_peers_behind_a_gateway_that_resumes_are_not_taken_for_old_nodes(self):
-        def resume(hub):
-            time.sleep(17)  # until an installation has failed, and the source asks the peer for its status
-            hub.signal(signal.SIGCONT)
-
-        self.expect_whole_recording(lambda hub: hub.signal(signal.SIGSTOP), resume)
-        self.assertNotIn("too old", json.dumps(self.site.events(NODE, "cam1")))
 
     def test_admission_refuses_sources_of_both_kinds(self):
         site = self.site

@@ -471,11 +471,8 @@ Result<Validated> validate_file(const std::string& file) {
 Status validate(const Context& context, const std::string& path) {
   TIDELINE_TRY(const Validated validated, validate_file(path));
   if (context.output == Output::kJson) {
-    const Json json{{"ok", true},
-                    {"file", path},
-                    {"kind", validated.kind},
-                    {"config", validated.config},
-                    {"notes", validated.notes}};
+    const Json json{
+        {"ok", true}, {"file", path}, {"kind", validated.kind}, {"config", validated.config}, {"notes", validated.notes}};
     fmt::print("{}\n", json.dump(2, ' ', false, Json::error_handler_t::replace));
   } else {
     fmt::print("{}: a valid {} file. Effective settings, including defaults:\n{}\n", path, validated.kind,

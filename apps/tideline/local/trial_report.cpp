@@ -96,7 +96,7 @@ std::optional<Error> nothing_in_time(const TrialReport& facts) {
     if (requests == 0 && task.frames && task.frames->ended)
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("task '{}' had no frame to send: {}", fleet.tasks[j].name,
-                               !task.frames->why.empty() ? printable(task.frames->why, 400)
+                               !task.frames->why.empty()                                        ? printable(task.frames->why, 400)
                                : fleet.tasks[j].frames.kind == fleet::FrameOrigin::Kind::kModel ? "standard input was empty"
                                                                                                 : "its video has no frames")};
     if (requests == 0 && task.frames && task.frames->is_away)
@@ -166,8 +166,7 @@ FleetJson trial_json(const TrialReport& facts) {
          {"bound_ms", own_time(task.bound)},
          {"deadline_ms", fleet.tasks[j].deadline.count() / scale},
          {"verified", facts.is_verified && task.admitted ? FleetJson(run.tasks[j].verified) : FleetJson(nullptr)},
-         {"first_failure",
-          run.tasks[j].first_failure ? FleetJson(run.tasks[j].first_failure->message) : FleetJson(nullptr)},
+         {"first_failure", run.tasks[j].first_failure ? FleetJson(run.tasks[j].first_failure->message) : FleetJson(nullptr)},
          {"why", task.admitted ? FleetJson(nullptr) : FleetJson(task.why)},
          {"frames", fleet::frames_json(run.tasks[j].frames)},
          {"gates", gates_json(run.tasks[j].gates)},

@@ -38,8 +38,7 @@ void add_http_options(CLI::App& command, http::SecurityFiles& files) {
 
 Status refuse_http_options(const http::SecurityFiles& files, std::string_view needs) {
   for (const HttpFlag& flag : kHttpFlags)
-    if (!(files.*flag.path).empty())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("{} needs {}", flag.name, needs)};
+    if (!(files.*flag.path).empty()) return Error{ErrorCode::kInvalidArgument, fmt::format("{} needs {}", flag.name, needs)};
   return {};
 }
 

@@ -240,8 +240,7 @@ Result<CheckedSchedule> decide_online(Context& context, const ScheduleOptions& o
   CheckedSchedule answer{.schedule = std::move(run.schedule), .elapsed = std::chrono::steady_clock::now() - start};
   auto report = check_schedule(instance, answer.schedule.layers);
   if (!report)
-    return Error{ErrorCode::kInternal,
-                 fmt::format("the result of {} is invalid: {}", options.policy, report.error().message)};
+    return Error{ErrorCode::kInternal, fmt::format("the result of {} is invalid: {}", options.policy, report.error().message)};
   answer.report = std::move(report).value();
   return answer;
 }
@@ -299,8 +298,7 @@ Status run_extended(Context& context, const ScheduleOptions& options, const Inst
   schedule.policy = options.policy;
   const auto report = check_extended(instance, schedule);
   if (!report)
-    return Error{ErrorCode::kInternal,
-                 fmt::format("the result of {} is invalid: {}", options.policy, report.error().message)};
+    return Error{ErrorCode::kInternal, fmt::format("the result of {} is invalid: {}", options.policy, report.error().message)};
   if (!options.out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.out, write_extended(schedule, instance.task_names)));
   if (context.output == Output::kJson) {
     fmt::print("{}", write_extended(schedule, instance.task_names));
@@ -319,8 +317,7 @@ Status run_queueing(Context& context, const ScheduleOptions& options, const Inst
   if (options.policy.starts_with("fixed"))
     return Error{ErrorCode::kInvalidArgument, "--model queueing has no fixed k: its choices differ from task to task"};
   if (!options.events.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "--events works with --model paper and extended, not with --model queueing"};
+    return Error{ErrorCode::kInvalidArgument, "--events works with --model paper and extended, not with --model queueing"};
   const QueueingOptions queueing{
       .arrivals = options.arrivals == "periodic" ? RequestArrivals::kPeriodic : RequestArrivals::kPoisson,
       .cloud_gflop_s = options.cloud_gflop_s,
@@ -338,8 +335,7 @@ Status run_queueing(Context& context, const ScheduleOptions& options, const Inst
   schedule.policy = options.policy;
   const auto report = check_queueing(instance, schedule);
   if (!report)
-    return Error{ErrorCode::kInternal,
-                 fmt::format("the result of {} is invalid: {}", options.policy, report.error().message)};
+    return Error{ErrorCode::kInternal, fmt::format("the result of {} is invalid: {}", options.policy, report.error().message)};
   if (!options.out.empty()) TIDELINE_CHECK_OK(write_file_atomic(options.out, write_queueing(schedule, instance.task_names)));
   if (context.output == Output::kJson) {
     fmt::print("{}", write_queueing(schedule, instance.task_names));
@@ -449,8 +445,7 @@ Status print_certificate(Context& context, const std::string& policy, std::strin
 
 Status run_certify(Context& context, const ScheduleOptions& options) {
   if (options.instance.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "--certify RESULT needs --instance FILE, the instance that the result is for"};
+    return Error{ErrorCode::kInvalidArgument, "--certify RESULT needs --instance FILE, the instance that the result is for"};
   TIDELINE_TRY(const Instance instance, load_instance(options.instance));
   TIDELINE_TRY(const std::string text, read_source(options.certify, limits::kInstanceFileBytesMax));
   if (is_queueing_result(text)) {

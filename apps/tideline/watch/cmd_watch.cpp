@@ -172,9 +172,10 @@ Result<fleet::LoadedFleet> load_when_measured(Context context, const std::string
     if (lacking == loaded.pending.end()) return loaded;
     const std::size_t node = lacking->needed_nodes.front();
     const auto failure = lacking->failures.find(node);
-    const std::string note = fmt::format(
-        "waiting for node '{}'{}", parsed.cluster.nodes[node].name,
-        failure == lacking->failures.end() ? ", which is unreachable" : ": " + printable(failure->second.message, kMessageBytesMax));
+    const std::string note =
+        fmt::format("waiting for node '{}'{}", parsed.cluster.nodes[node].name,
+                    failure == lacking->failures.end() ? ", which is unreachable"
+                                                       : ": " + printable(failure->second.message, kMessageBytesMax));
     if (std::exchange(awaited, note) != note) print_note(context, note);
     if (context.interrupted.wait_for(backoff.next())) return Error{ErrorCode::kCancelled, "interrupted"};
   }

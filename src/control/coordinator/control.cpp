@@ -76,7 +76,8 @@ Result<ControlRequest> parse_control(std::string_view line) {
 }
 
 std::string write_control(const ControlRequest& request) {
-  nlohmann::ordered_json json{{"command", kCommandNames[static_cast<std::size_t>(request.command)]}, {"protocol", wire::kVersion}};
+  nlohmann::ordered_json json{{"command", kCommandNames[static_cast<std::size_t>(request.command)]},
+                              {"protocol", wire::kVersion}};
   if (request.command == ControlCommand::kSubmit) {
     json["task"] = nlohmann::ordered_json::parse(request.task, nullptr, false);
     if (request.moves) json["moves"] = *request.moves;

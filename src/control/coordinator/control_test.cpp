@@ -58,9 +58,9 @@ TEST(Control, AnswersCarryResultsAndErrors) {
   const auto result = parse_answer(write_answer(std::string(R"({"up_s":3})")));
   ASSERT_TRUE(result);
   EXPECT_EQ(*result, R"({"up_s":3})");
-  const Error denial = with_place(with_fix({ErrorCode::kPermissionDenied, "no \"entry\"\nat all", ErrorReason::kNextNotAllowed, "gw1"},
-                                           "allow it"),
-                                  {"fleet.yaml", 3, 5, "tasks[0]"});
+  const Error denial = with_place(
+      with_fix({ErrorCode::kPermissionDenied, "no \"entry\"\nat all", ErrorReason::kNextNotAllowed, "gw1"}, "allow it"),
+      {"fleet.yaml", 3, 5, "tasks[0]"});
   EXPECT_EQ(parse_answer(write_answer(denial)).error(), denial);
   // Scripts read these.
   const auto raw = nlohmann::json::parse(write_answer(denial));

@@ -38,18 +38,17 @@ Result<FleetGroups> take_groups_apart(Fleet& fleet, const std::string& folder, c
     FleetModel& model = fleet.models[task.model];
     if (!groups.contains(task.model)) {
       if (!model.input.empty())
-        return Error{
-            ErrorCode::kInvalidArgument,
-            fmt::format("model '{}' has an `input`, but the devices of task '{}' read their own cameras: remove it",
-                        model.name, task.name)};
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("model '{}' has an `input`, but the devices of task '{}' read their own cameras: remove it",
+                                 model.name, task.name)};
       auto group = take_group_apart(model, folder, control);
       if (!group) return with_context(group.error(), fmt::format("task '{}'", task.name));
       groups.emplace(task.model, std::move(*group));
     }
     const std::size_t made_for = groups.at(task.model).model->devices.size();
     if (made_for != task.devices.size())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}' has {} devices, but model '{}' expects {}",
-                                                            task.name, task.devices.size(), model.name, made_for)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}' has {} devices, but model '{}' expects {}", task.name,
+                                                            task.devices.size(), model.name, made_for)};
   }
   std::set<std::size_t> checked;
   for (const FleetTask& task : fleet.tasks)

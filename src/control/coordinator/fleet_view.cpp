@@ -5,9 +5,9 @@
 #include <nlohmann/json.hpp>
 
 #include "control/tasks/fleet_events.h"
-#include "core/platform/wall_time.h"
 #include "core/base/error_json.h"
 #include "core/base/error_kinds.h"
+#include "core/platform/wall_time.h"
 
 namespace tideline::fleet {
 namespace {

@@ -87,7 +87,7 @@ struct TaskView {
 struct SilentNode {
   std::string name;
   SteadyTime since{};
-  std::vector<std::string> tasks;  // that were there
+  std::vector<std::string> tasks;     // that were there
   std::optional<Error> refusal = {};  // as NodeWatch::refusal(); nothing if it just does not respond
 };
 

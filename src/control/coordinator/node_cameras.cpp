@@ -9,9 +9,9 @@
 #include "control/coordinator/result_format.h"
 #include "control/coordinator/route_terms.h"
 #include "control/coordinator/stream_sinks.h"
-#include "core/base/refusals.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "core/codec/video.h"
 #include "core/platform/wall_time.h"
@@ -372,8 +372,8 @@ Status NodeCameras::deploy(std::size_t source, const CameraRoutes& routes, const
   if (!started) return started;
   for (std::string& note : sharing_notes(caches, setup_.loaded.chain, plan, seen)) notes.push_back(std::move(note));
   if (gates != nullptr && gates->has_filters() && !sources_[source]->runs_filters)
-    notes.push_back(fmt::format("its filter model is skipped: node '{}' cannot run it; update the node",
-                                cluster.nodes[sources_[source]->node()].name));
+    notes.push_back(
+        fmt::format("its filter model is skipped: node '{}' cannot run it", cluster.nodes[sources_[source]->node()].name));
   if (!no_video.empty()) notes.push_back("its frames are sent as JPEG, which takes more bandwidth than planned: " + no_video);
   sources_[source]->set_notes(std::move(notes));
   return {};

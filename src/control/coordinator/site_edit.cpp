@@ -138,10 +138,9 @@ std::vector<ListedTask> list_tasks(const Fleet& fleet, const std::string& file_s
 
 Status check_task_count(const std::vector<ListedTask>& tasks) {
   if (tasks.size() <= limits::kCoordinatedTasksMax) return {};
-  return Error{
-      ErrorCode::kInvalidArgument,
-      fmt::format("one coordinator supervises at most {} tasks, found {}: split the site between several coordinators",
-                  limits::kCoordinatedTasksMax, tasks.size())};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("one coordinator supervises at most {} tasks, found {}: split the site between several coordinators",
+                           limits::kCoordinatedTasksMax, tasks.size())};
 }
 
 bool needs_new_connections(const Cluster& before, const Cluster& after, const std::vector<std::size_t>& nodes) {

@@ -165,8 +165,7 @@ Status SiteStreams::wake(std::size_t node) {
   try {
     at.thread = std::thread([this, node] { work(node); });
   } catch (const std::system_error& error) {
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("cannot start a thread for node '{}': {}", name_of(node), error.what())};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot start a thread for node '{}': {}", name_of(node), error.what())};
   }
   return {};
 }
@@ -691,8 +690,7 @@ Result<bool> SiteStreams::read(std::size_t node, ClusterClient& client, const Ca
   std::span<const std::byte> payload = reading->payload.span();
   bool is_any_there = false;
   for (const wire::StreamNews::Stream& told : reading->news.streams) {
-    if (told.index >= poll.streams.size())
-      return Error{ErrorCode::kCorrupt, "a node reports a stream that was not requested"};
+    if (told.index >= poll.streams.size()) return Error{ErrorCode::kCorrupt, "a node reports a stream that was not requested"};
     Stream* const stream = poll.streams[told.index].get();
     for (const wire::StreamAnswer& answer : told.answers) {
       const std::uint64_t bytes = wire::payload_bytes_of(answer);

@@ -89,6 +89,7 @@ class SiteWriter {
       // To the second: two clocks are never read at once.
       const std::int64_t since_ms = now_ms_ - std::chrono::duration_cast<std::chrono::milliseconds>(now - silent.since).count();
       nodes[silent.name]["silent"] = {{"since_ms", (since_ms + 500) / 1000 * 1000}, {"tasks", silent.tasks}};
+      if (silent.refusal) nodes[silent.name]["silent"]["why"] = silent.refusal->message;
     }
     return nodes;
   }

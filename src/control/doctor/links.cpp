@@ -68,9 +68,8 @@ void check_links(Examination& examination) {
         survey.nodes[static_cast<std::size_t>(link.from)].reply && survey.nodes[static_cast<std::size_t>(link.to)].reply;
     if (!are_ends_up || survey.links[i].error) continue;
     if (!survey.links[i].is_tried) {
-      examination.add(
-          Severity::kNote, Check::kLink, name, "not checked: it cannot be probed from here",
-          fmt::format("run this command where '{}' is directly reachable", examination.from(link).name));
+      examination.add(Severity::kNote, Check::kLink, name, "not checked: it cannot be probed from here",
+                      fmt::format("run this command where '{}' is directly reachable", examination.from(link).name));
       continue;
     }
     examination.control.report({"Measuring links", i, links.size(), name});

@@ -159,10 +159,13 @@ void check_models(fleet::Fleet fleet, Report& report, const Control& control) {
 }
 
 // Null if no coordinator responds.
-nlohmann::json coordinator_status(const std::string& file) {
+nlohmann::json coordinator_status(const std::string& file, Report& report) {
   const auto line =
       ask_local(file + ".sock", fleet::write_control({}), limits::kControlAnswerBytesMax, deadline_in(kProbeTimeout));
   const auto status = line ? fleet::parse_answer(*line) : line;
+  if (!status && status.error().reason == ErrorReason::kOtherVersion)
+    report.findings.push_back(
+        {Severity::kUnreachable, Check::kVersion, "coordinator", cause_of(status.error()), status.error().fix});
   return status ? nlohmann::json::parse(*status, nullptr, false) : nlohmann::json();
 }
 
@@ -291,7 +294,7 @@ void check_unused_certificates(const std::string& file, const Cluster& cluster, 
 }  // namespace
 
 Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fleet, Report& report, const Control& control) {
-  const nlohmann::json status = coordinator_status(file);
+  const nlohmann::json status = coordinator_status(file, report);
   const std::vector<AnswerSink> sinks = distinct_sinks(fleet);
   std::vector<Probe> probes;
   if (!status.is_object()) add_source_probes(fleet, control.cancel, probes, report);

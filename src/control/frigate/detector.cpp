@@ -58,12 +58,10 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
   TIDELINE_TRY(Deployment local, open_deployment(task, {.control = {.cancel = cancel}}));
   for (std::size_t i = 0; local.image_input() && i < local.inputs().size(); ++i)
     if (const TensorSpec& spec = local.inputs()[i]; i != *local.image_input() && !is_size_input(spec))
-      return Error{ErrorCode::kUnsupported,
-                   fmt::format("Frigate sends no value for the input '{}'", printable(spec.name))};
+      return Error{ErrorCode::kUnsupported, fmt::format("Frigate sends no value for the input '{}'", printable(spec.name))};
   if (options.task.choice.max_loss) {
     if (!local.image_input())
-      return Error{ErrorCode::kUnsupported,
-                   "--max-loss needs a model.yaml with an `input` section: run `tideline init`"};
+      return Error{ErrorCode::kUnsupported, "--max-loss needs a model.yaml with an `input` section: run `tideline init`"};
     TIDELINE_TRY(folder, TempFolder::make("tideline-detector"));
     // Requests are uncompressed, so the usual JPEG as the sample would hide what a codec saves.
     model.input = folder->path() + "/sample.png";

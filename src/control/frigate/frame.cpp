@@ -67,9 +67,9 @@ Result<Frame> make_frame(const TensorSpec& spec, std::span<const std::byte> byte
   const auto layout = layout_of(spec.shape);
   const auto is_side = [&](std::size_t axis) { return spec.shape[axis] >= 1 && spec.shape[axis] <= kFrameSideMax; };
   if (!layout || !is_side(layout->width) || !is_side(layout->height))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("expected one image of 3 channels and at most {0} x {0} pixels, found {1}", kFrameSideMax,
-                             describe(spec))};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format("expected one image of 3 channels and at most {0} x {0} pixels, found {1}", kFrameSideMax, describe(spec))};
   TIDELINE_TRY(const Bytes expected, byte_size(spec.dtype, spec.shape));
   if (expected != bytes.size())
     return Error{ErrorCode::kInvalidArgument,
@@ -84,8 +84,8 @@ Result<Frame> make_frame(const TensorSpec& spec, std::span<const std::byte> byte
 Result<Tensor> to_tensor(const Frame& frame, const Layout& layout, DType dtype) {
   if ((frame.dtype == DType::kUint8) != (dtype == DType::kUint8))
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the model takes {}, but the request has {}: set Frigate's input_dtype to {}",
-                             to_string(dtype), to_string(frame.dtype), dtype == DType::kUint8 ? "int" : "float or float_denorm")};
+                 fmt::format("the model takes {}, but the request has {}: set Frigate's input_dtype to {}", to_string(dtype),
+                             to_string(frame.dtype), dtype == DType::kUint8 ? "int" : "float or float_denorm")};
   TensorSpec spec{"", frame.dtype, layout.shape(frame.size)};
   Buffer data = in_layout(frame, layout.is_planar());
   Tensor tensor{std::move(spec), std::move(data)};

@@ -27,9 +27,8 @@ Result<ModelPaths> paths_in(const std::string& folder, const std::string& name) 
   if (!is_model_name(name))
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format(
-            "model name '{}': a name is 1 to {} bytes of UTF-8 without slashes, control characters or a leading dot",
-            printable(name), kModelNameBytesMax)};
+        fmt::format("model name '{}': a name is 1 to {} bytes of UTF-8 without slashes, control characters or a leading dot",
+                    printable(name), kModelNameBytesMax)};
   const fs::path model = fs::path(folder) / name;
   if (model.has_extension() && model.extension() != ".onnx")
     return Error{ErrorCode::kInvalidArgument, fmt::format("model name '{}': only ONNX models are supported", name)};
@@ -61,16 +60,16 @@ Result<bool> ModelFolder::save(const std::string& name, std::string_view bytes, 
   if (!allows_uploads) return Error{ErrorCode::kPermissionDenied, "uploads need --models and --allow-uploads"};
   TIDELINE_TRY(const ModelPaths paths, paths_in(path, name));
   if (bytes.size() > upload_bytes_max)
-    return Error{ErrorCode::kOverloaded, fmt::format("'{}' has {}, but --upload-bytes is {}", name,
-                                                     format_bytes(bytes.size()), format_bytes(upload_bytes_max))};
+    return Error{ErrorCode::kOverloaded, fmt::format("'{}' has {}, but --upload-bytes is {}", name, format_bytes(bytes.size()),
+                                                     format_bytes(upload_bytes_max))};
   if (std::error_code ignored; fs::exists(fs::symlink_status(paths.model, ignored))) {
     if (const auto present = read_file(paths.model, bytes.size()); present && *present == bytes) return false;
     return Error{ErrorCode::kPermissionDenied, fmt::format("'{}' exists, and uploads never replace a file", name)};
   }
   TIDELINE_TRY(const Bytes used, bytes_in(path));
   if (used + bytes.size() > folder_bytes_max)
-    return Error{ErrorCode::kOverloaded, fmt::format("'{}' would grow the folder beyond --models-bytes {}", name,
-                                                     format_bytes(folder_bytes_max))};
+    return Error{ErrorCode::kOverloaded,
+                 fmt::format("'{}' would grow the folder beyond --models-bytes {}", name, format_bytes(folder_bytes_max))};
   // Without a folder, a model that refers to other files is refused.
   const auto load = [&] { return Model::parse(bytes, name, ""); };
   if (const auto model = load(); !model) return model.error();

@@ -22,9 +22,8 @@ namespace {
 constexpr FrameSize kUsualSizes[] = {{320, 320}, {640, 640}};
 
 Error unsupported_input(const TensorSpec& spec) {
-  return {ErrorCode::kUnsupported,
-          fmt::format("the input '{}' is {}, but Frigate sends only one image of uint8 or floats", printable(spec.name),
-                      describe(spec))};
+  return {ErrorCode::kUnsupported, fmt::format("the input '{}' is {}, but Frigate sends only one image of uint8 or floats",
+                                               printable(spec.name), describe(spec))};
 }
 
 Result<ModelConfig> read_detector_config(const std::string& path) {
@@ -34,8 +33,8 @@ Result<ModelConfig> read_detector_config(const std::string& path) {
   if (!config.output || std::ranges::none_of(config.output->steps, is_boxes))
     return Error{ErrorCode::kInvalidArgument, fmt::format("{} needs an output section with a `boxes` step", path)};
   if (config.signal || !config.state.empty())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("{}: Frigate sends images of any camera; remove `{}`", path,
-                                                          config.signal ? "input" : "state")};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("{}: Frigate sends images of any camera; remove `{}`", path, config.signal ? "input" : "state")};
   if (config.input && config.input->batch > 1)
     return Error{ErrorCode::kInvalidArgument, fmt::format("{}: Frigate sends single images; remove `batch`", path)};
   if (config.input && config.input->encoding == ImageEncoding::kJpeg)
@@ -64,10 +63,9 @@ Result<ModelSetup> fix_inputs(Model& model, std::optional<FrameSize> wanted, Fra
     if (width != kUnknownDim) size.width = static_cast<std::uint32_t>(width);
     if (height != kUnknownDim) size.height = static_cast<std::uint32_t>(height);
     if (wanted && size != *wanted)
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("the model takes {} x {} pixels, but the request has {} x {}: set Frigate's width and height",
-                      size.width, size.height, wanted->width, wanted->height)};
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("the model takes {} x {} pixels, but the request has {} x {}: set Frigate's width and height",
+                               size.width, size.height, wanted->width, wanted->height)};
     setup.variant.size = size;
     shapes[spec.name] = layout->shape(size);
   }
@@ -118,9 +116,8 @@ Result<ModelSetup> set_up_model(const std::function<Result<Model>()>& load, cons
       if (step.size[0] == 0) continue;
       size = FrameSize{step.size[0], step.size[1]};
       if (wanted.size && wanted.size != size)
-        return Error{
-            ErrorCode::kInvalidArgument,
-            fmt::format("{} is for {} x {} pixels: set Frigate's width and height", config, size->width, size->height)};
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("{} is for {} x {} pixels: set Frigate's width and height", config, size->width, size->height)};
     }
   }
   std::optional<Error> first_error;

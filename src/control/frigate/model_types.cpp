@@ -74,12 +74,11 @@ Result<TypedOutput> output_for(std::optional<ModelType> type, const std::vector<
   }
   std::vector<std::string> shapes;
   for (const Tensor& output : outputs) shapes.push_back(describe(output.spec));
-  return Error{
-      ErrorCode::kUnsupported,
-      fmt::format("{} needs {}, but the model has {}: write a model.yaml with `tideline init MODEL --input PHOTO`",
-                  type ? fmt::format("model_type {}", to_string(*type)) : "a model without a model.yaml",
-                  std::ranges::find(kTypeRules, stated, &TypeRule::type)->needs,
-                  printable(fmt::format("{}", fmt::join(shapes, ", ")), 200))};
+  return Error{ErrorCode::kUnsupported,
+               fmt::format("{} needs {}, but the model has {}: write a model.yaml with `tideline init MODEL --input PHOTO`",
+                           type ? fmt::format("model_type {}", to_string(*type)) : "a model without a model.yaml",
+                           std::ranges::find(kTypeRules, stated, &TypeRule::type)->needs,
+                           printable(fmt::format("{}", fmt::join(shapes, ", ")), 200))};
 }
 
 }  // namespace tideline::frigate

@@ -70,10 +70,9 @@ Result<FleetGroups> take_groups(const TaskCaller& caller, Fleet& fleet, bool is_
                                    fleet.cluster.nodes[device].name, task.name, format_millis(busy[device]))};
       }
       if (task.time_left().count() <= 0)
-        return Error{
-            ErrorCode::kInfeasible,
-            fmt::format("task '{}' has a deadline of {}, and its devices alone take {}: give it a longer deadline",
-                        task.name, format_millis(task.deadline), format_millis(task.devices_take))};
+        return Error{ErrorCode::kInfeasible,
+                     fmt::format("task '{}' has a deadline of {}, and its devices alone take {}: give it a longer deadline",
+                                 task.name, format_millis(task.deadline), format_millis(task.devices_take))};
     }
   }
   return groups;

@@ -145,9 +145,9 @@ Result<std::unique_ptr<LocalCluster>> LocalCluster::start(const Cluster& cluster
     return Error{ErrorCode::kInvalidArgument, fmt::format("at most {} nodes on one machine", limits::kLocalNodesMax)};
   for (const Node& node : cluster.nodes)
     if (!is_node_name(node.name))
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("node '{}' can be used for planning but cannot be started: its name must be {}", node.name,
-                               kNodeNameRule)};
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("node '{}' can be used for planning but cannot be started: its name must be {}", node.name, kNodeNameRule)};
   std::unique_ptr<LocalCluster> local(new LocalCluster());
   local->options_ = options;
   local->cluster_ = cluster;
@@ -176,8 +176,7 @@ Result<std::unique_ptr<LocalCluster>> LocalCluster::start(const Cluster& cluster
       // Out of this process's reach: where a neighbour finds it.
       for (const Link& link : local->cluster_.links)
         if (node.host.empty() && static_cast<std::size_t>(link.to) == i) node.host = link.host;
-      if (node.host.empty())
-        return Error{ErrorCode::kInvalidArgument, fmt::format("no link leads to node '{}'", node.name)};
+      if (node.host.empty()) return Error{ErrorCode::kInvalidArgument, fmt::format("no link leads to node '{}'", node.name)};
     }
   }
   for (std::size_t i = 0; i < cluster.nodes.size(); ++i) TIDELINE_CHECK_OK(local->start_daemon(i, cancel));

@@ -36,9 +36,8 @@ Status check_member(const std::string& cluster_file, const trust::Identity& hold
   if (holder.role != trust::Role::kNode) return {};
   TIDELINE_TRY(const Cluster cluster, load_cluster(cluster_file));
   if (node_index(cluster, holder.name) < cluster.nodes.size()) return {};
-  return Error{
-      ErrorCode::kUnauthenticated,
-      fmt::format("'{}' is not a node of this site; ask for a new token from `tideline fleet invite`", holder.name)};
+  return Error{ErrorCode::kUnauthenticated,
+               fmt::format("'{}' is not a node of this site; ask for a new token from `tideline fleet invite`", holder.name)};
 }
 
 Status move_member(const std::shared_ptr<trust::Credentials>& credentials, const std::string& cluster_file,

@@ -35,9 +35,8 @@ std::vector<answers::Route> routes_of(const Fleet& fleet, const std::vector<answ
 
 Status check_results_reach_sinks(const Fleet& fleet) {
   if (fleet.cluster.result_to != "nowhere" || sinks_of(fleet).empty()) return {};
-  return Error{
-      ErrorCode::kInvalidArgument,
-      "`events` lists sinks, but `result_to: nowhere` in the cluster file discards results: remove one of the two"};
+  return Error{ErrorCode::kInvalidArgument,
+               "`events` lists sinks, but `result_to: nowhere` in the cluster file discards results: remove one of the two"};
 }
 
 answers::OutletOptions outlet_options(const Fleet& fleet, const std::vector<answers::AnswerSink>& sinks,

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/address.h"
+#include "core/base/error_reason.h"
 #include "core/base/log.h"
 #include "core/platform/wall_time.h"
 #include "models/output/output_steps.h"
@@ -87,7 +88,8 @@ Result<http::VisionResult> PostedFrames::run(const std::string& picture) {
   TIDELINE_TRY(const InferResponse seen, pipeline->submit(inputs, frame));
   ModelResult result = decode_result(signature_, seen.outputs, seen_pictures(signature_, *inputs));
   if (std::holds_alternative<OutputArrays>(result))
-    return Error{ErrorCode::kCorrupt, fmt::format("a node's result for task '{}' does not match its model", task_)};
+    return Error{ErrorCode::kCorrupt, fmt::format("a node's result for task '{}' does not match its model", task_),
+                 ErrorReason::kBadReply};
   return http::VisionResult{.result = std::move(result), .origin = seen.origin};
 }
 

@@ -162,11 +162,10 @@ Result<ModelInputs> read_inputs(const FleetModel& model, const LoadedModel& load
                              "their results: leave --verify out",
                              model.name)};
   if (verify && !loaded.chain.state.empty())
-    return Error{
-        ErrorCode::kUnsupported,
-        fmt::format("the results of model '{}' depend on its `state`, and a fleet verifies each input by itself: "
-                    "leave --verify out, or use `tideline local run --verify`",
-                    model.name)};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("the results of model '{}' depend on its `state`, and a fleet verifies each input by itself: "
+                             "leave --verify out, or use `tideline local run --verify`",
+                             model.name)};
   for (const std::string& file : files) {
     std::vector<Tensor>& values = inputs.values.emplace_back();
     if (file.empty()) {

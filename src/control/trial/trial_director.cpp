@@ -44,8 +44,7 @@ TrialProgress TrialDirector::progress() const {
 
 Status TrialDirector::check_setup(const CoordinatorSetup& setup) const {
   if (std::ranges::none_of(setup.fleet.tasks, [](const FleetTask& task) { return task.max_loss.has_value(); })) return {};
-  return Error{ErrorCode::kUnsupported,
-               "`max_loss` changes the plan while it runs, and a trial keeps one: use `fleet up`"};
+  return Error{ErrorCode::kUnsupported, "`max_loss` changes the plan while it runs, and a trial keeps one: use `fleet up`"};
 }
 
 Status TrialDirector::prepare(FleetParts& parts, const StoredFleet& /*stored*/) {

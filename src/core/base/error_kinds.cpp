@@ -50,7 +50,7 @@ constexpr auto kCodeMeanings = std::to_array<Meaning<ErrorCode>>({
 constexpr auto kReasonMeanings = std::to_array<Meaning<ErrorReason>>({
     {ErrorReason::kNone, ""},
     {ErrorReason::kOtherVersion, "other_version", kExitUnreachable, 503},
-    {ErrorReason::kMissingFeature, "missing_feature"},
+    {ErrorReason::kMissingFeature, "missing_feature", 0, 500},
     {ErrorReason::kDraining, "draining", 0, 0, kRouteFailure},
     {ErrorReason::kVideoGap, "video_gap"},
     {ErrorReason::kLostTiles, "lost_tiles", 0, 503, kOutage},

@@ -24,18 +24,23 @@ class ErrorList {
     if (count_++ == 0)
       all_ = error;
     else if (count_ <= kShownMax)
-      all_.message.append(kSeparator).append(error.message);
+      append(all_, error.message);
   }
 
-  // With the code of the first error.
+  // With the fields of the first error.
   Status status() const {
     if (count_ == 0) return {};
     Error all = all_;
-    if (count_ > kShownMax) all.message.append(kSeparator).append(std::to_string(count_ - kShownMax)).append(" more");
+    if (count_ > kShownMax) append(all, std::to_string(count_ - kShownMax) + " more");
     return all;
   }
 
  private:
+  static void append(Error& all, std::string_view text) {
+    all.message.append(kSeparator).append(text);
+    if (!all.cause.empty()) all.cause.append(kSeparator).append(text);
+  }
+
   static constexpr std::size_t kShownMax = 8;
   Error all_;
   std::size_t count_ = 0;

@@ -185,8 +185,6 @@ inline constexpr std::size_t kCalibrationPartsMax = 64;
 // Wire ---------------------------------------------------------------------------------------------------------------
 // A language model has two caches for each of its layers, of which the largest have some hundred.
 inline constexpr std::uint32_t kFrameTensorsMax = 512;
-// What a peer takes that does not say more.
-inline constexpr std::uint32_t kFrameTensorsAlways = 64;
 inline constexpr std::uint64_t kFramePayloadBytesMax = std::uint64_t{1} << 31;
 inline constexpr std::uint32_t kFrameMetaBytesMax = 1u << 16;
 // Names of all tensors at a cut: a stage has those of two cuts, and a node may have two stages of a plan in one message.
@@ -209,6 +207,8 @@ inline constexpr std::uint64_t kPingPayloadBytesMax = 16u << 20;
 // Of an answer that is fetched from the node that keeps it; at most what a forwarded message may carry.
 inline constexpr std::uint64_t kAnswerPieceBytes = 4u << 20;
 inline constexpr std::size_t kWireMessageBytesMax = 512;
+// Of an error's message, which may quote the engine and ends with its fix.
+inline constexpr std::size_t kWireErrorBytesMax = 2048;
 // 32 kB of meta; a plan has at most kPlanHopsMax segments.
 inline constexpr std::size_t kWireHashesMax = 1024;
 // Shares of a node are in millionths of it. What all of them together may exceed it by is what rounding adds up to.

@@ -36,8 +36,8 @@ Result<std::pair<double, std::string_view>> split_number(std::string_view text, 
 }
 
 Error no_unit(std::string_view text, std::string_view what, std::string_view units) {
-  return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is not {}: the unit must be one of {}{}", printable(text),
-                                                        what, units, instead_of_number(text))};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is not {}: the unit must be one of {}{}", printable(text), what,
+                                                        units, instead_of_number(text))};
 }
 
 template <std::size_t N>
@@ -156,10 +156,9 @@ Result<Bytes> parse_bytes(std::string_view text) {
 Result<Bytes> parse_memory(std::string_view text) {
   TIDELINE_TRY(const Bytes bytes, parse_bytes(text));
   if (bytes >= limits::kNodeMemoryBytesMin) return bytes;
-  return Error{ErrorCode::kInvalidArgument,
-               fmt::format("{} of memory is too little for any segment (at least {}); write a "
-                           "unit, as in 512MB",
-                           format_bytes(bytes), format_bytes(limits::kNodeMemoryBytesMin))};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("{} of memory is too little for any segment (at least {}); write a "
+                                                        "unit, as in 512MB",
+                                                        format_bytes(bytes), format_bytes(limits::kNodeMemoryBytesMin))};
 }
 
 std::string format_bytes(Bytes bytes) { return format_scaled(static_cast<double>(bytes), {"B", "kB", "MB", "GB"}); }

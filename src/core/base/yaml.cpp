@@ -236,12 +236,12 @@ class Builder final : public YAML::EventHandler {
     open_.back()->size += node->size;
     // Without aliases a file has fewer values than bytes.
     if (open_.back()->size > limits::kYamlFileBytesMax)
-      throw YamlError(source_->file, node->line, node->column, fmt::format("with its aliases expanded, it has more than {} values", limits::kYamlFileBytesMax));
+      throw YamlError(source_->file, node->line, node->column,
+                      fmt::format("with its aliases expanded, it has more than {} values", limits::kYamlFileBytesMax));
     if (open_.back()->kind == Kind::kList) {
       open_.back()->items.push_back(std::move(node));
     } else {
-      if (!key_given_.back())
-        throw YamlError(source_->file, node->line, node->column, "a key must be plain text");
+      if (!key_given_.back()) throw YamlError(source_->file, node->line, node->column, "a key must be plain text");
       open_.back()->entries.emplace_back(std::move(keys_.back()), std::move(node));
       keys_.back().clear();
       key_given_.back() = false;
@@ -525,7 +525,7 @@ Result<YamlNode> parse_documents(std::string_view bytes, std::string_view name, 
     return source->text.starts_with('/') ? mistake(thrown.error) : thrown.error;
   } catch (const YAML::Exception& error) {
     return mistake(yaml_error_at(file, error.mark.line + 1, error.mark.column + 1,
-                               syntax_error(source->text, error.mark.line + 1, error.msg)));
+                                 syntax_error(source->text, error.mark.line + 1, error.msg)));
   } catch (const std::exception& error) {
     return Error{ErrorCode::kInvalidArgument, fmt::format("{}: {}", file, error.what())};
   }

@@ -79,9 +79,8 @@ Result<Codec> find_scaled_video(std::string_view name) {
 Result<Codec> find_jpeg(std::string_view name) {
   const auto found = std::find(jpeg_names().begin(), jpeg_names().end(), name);
   if (found == jpeg_names().end())
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("'{}': expected jpeg:QUALITY with a quality from 1 to {}, such as {}", printable(name),
-                             kJpegQualityMax, kDefaultJpegCodec)};
+    return Error{ErrorCode::kUnsupported, fmt::format("'{}': expected jpeg:QUALITY with a quality from 1 to {}, such as {}",
+                                                      printable(name), kJpegQualityMax, kDefaultJpegCodec)};
   return Codec{.scheme = Scheme::kJpeg, .quality = static_cast<std::uint8_t>(found - jpeg_names().begin() + 1)};
 }
 
@@ -92,16 +91,15 @@ std::span<const NamedCodec> codecs() { return kCodecs; }
 Result<Codec> find_codec(std::string_view name) {
   if (name.starts_with("jpeg")) return find_jpeg(name);
   if (names_scaled_video(name))
-    return Error{
-        ErrorCode::kUnsupported,
-        "h264 cannot be measured on one sample: use it with `run --codec`, or measure it with `plan --max-loss`"};
+    return Error{ErrorCode::kUnsupported,
+                 "h264 cannot be measured on one sample: use it with `run --codec`, or measure it with `plan --max-loss`"};
   std::vector<std::string_view> names;
   for (const NamedCodec& known : kCodecs) {
     if (known.name == name) return known.codec;
     names.push_back(known.name);
   }
-  return Error{ErrorCode::kUnsupported, fmt::format("there is no codec '{}'; there are {}, jpeg:QUALITY", printable(name),
-                                                    fmt::join(names, ", "))};
+  return Error{ErrorCode::kUnsupported,
+               fmt::format("there is no codec '{}'; there are {}, jpeg:QUALITY", printable(name), fmt::join(names, ", "))};
 }
 
 Result<Codec> find_hop_codec(std::string_view name) {

@@ -64,8 +64,7 @@ Result<EncodedHead> read_encoded_head(std::span<const std::byte> encoded) {
   const auto* start = reinterpret_cast<const std::uint8_t*>(encoded.data());
   if (std::memcmp(start, "TLC", 3) != 0) return corrupt("does not begin with TLC");
   if (start[3] != 1)
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("an encoded tensor is version {}, this build reads version 1", start[3])};
+    return Error{ErrorCode::kUnsupported, fmt::format("an encoded tensor is version {}, this build reads version 1", start[3])};
   EncodedHead head;
   const auto scheme = static_cast<Scheme>(start[4]);
   const bool is_jpeg = scheme == Scheme::kJpeg;
@@ -138,8 +137,8 @@ Status decode(const EncodedHead& head, std::span<const std::byte> encoded, std::
 Result<Tensor> decode(std::span<const std::byte> encoded, std::string_view name, Bytes bytes_max) {
   TIDELINE_TRY(const EncodedHead head, read_encoded_head(encoded));
   if (head.bytes > bytes_max)
-    return Error{ErrorCode::kOverloaded, fmt::format("an encoded tensor of {} is above the limit of {}",
-                                                     format_bytes(head.bytes), format_bytes(bytes_max))};
+    return Error{ErrorCode::kOverloaded, fmt::format("an encoded tensor of {} is above the limit of {}", format_bytes(head.bytes),
+                                                     format_bytes(bytes_max))};
   Buffer aligned;
   if (reinterpret_cast<std::uintptr_t>(encoded.data()) % 8 != 0) {
     aligned = Buffer::copy_of(encoded);

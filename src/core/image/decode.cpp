@@ -34,8 +34,8 @@ std::string_view to_string(ImageFormat format) {
 
 Result<ImageInfo> image_info(std::span<const std::byte> file) {
   if (file.size() > limits::kImageFileBytesMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("the file has {}, above the limit of {}",
-                                                          format_bytes(file.size()), format_bytes(limits::kImageFileBytesMax))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the file has {}, above the limit of {}", format_bytes(file.size()),
+                                                          format_bytes(limits::kImageFileBytesMax))};
   const std::string_view text(reinterpret_cast<const char*>(file.data()), file.size());
   ImageInfo info{.format = image_format(file)};
   switch (info.format) {

@@ -19,9 +19,8 @@ constexpr unsigned kLong = 4;   // ... of 32
 constexpr std::size_t kEntryBytes = 12;
 
 Error corrupt(std::string_view what) {
-  return Error{
-      ErrorCode::kCorrupt,
-      fmt::format("damaged EXIF data: {}; remove 'orientation: exif' from the input section, or repair the file", what)};
+  return Error{ErrorCode::kCorrupt,
+               fmt::format("damaged EXIF data: {}; remove 'orientation: exif' from the input section, or repair the file", what)};
 }
 
 // Whole numbers in the byte order of a TIFF header.

@@ -26,8 +26,7 @@ Error corrupt(const Decoder& decoder) {
   const std::string reason = printable(tjGetErrorStr2(decoder.get()));
   // Such as 12 bits for each colour.
   if (reason.find("nsupported") != std::string::npos)
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("unsupported JPEG variant ({}): save it again as a standard JPEG", reason)};
+    return Error{ErrorCode::kUnsupported, fmt::format("unsupported JPEG variant ({}): save it again as a standard JPEG", reason)};
   return Error{ErrorCode::kCorrupt, fmt::format("damaged JPEG: {}", reason)};
 }
 

@@ -22,9 +22,8 @@ Result<Image> resize_image(const ImageView& image, std::uint32_t width, std::uin
   const std::uint32_t top = rows.spans.front().first;
   const std::uint32_t bottom = rows.spans.back().first + rows.spans.back().count;
   if (!is_sane(width, bottom - top))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("cannot resize {}x{} pixels to {}x{}: the sizes differ too much", image.width, image.height,
-                             width, height)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("cannot resize {}x{} pixels to {}x{}: the sizes differ too much",
+                                                          image.width, image.height, width, height)};
 
   // The width first, and only of the rows that are needed. A pass that would copy its input is skipped.
   ImageView needed{image.width, bottom - top, image.channels, image.pixels + std::size_t{top} * image.width * image.channels};

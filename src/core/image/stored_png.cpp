@@ -37,8 +37,8 @@ Result<std::string> encode_stored_png(const ImageView& image) {
   const std::size_t rows_bytes = (row + kStoredRowOverhead) * image.height;
   if (row == 0 || image.height == 0 || (image.channels != 1 && image.channels != 3) || row >= kStoredBlockBytesMax ||
       rows_bytes + kStoredFileOverhead > limits::kImageFileBytesMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("cannot store {}x{} pixels of {} channels as a PNG",
-                                                          image.width, image.height, image.channels)};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("cannot store {}x{} pixels of {} channels as a PNG", image.width, image.height, image.channels)};
   std::string file = "\x89PNG\r\n\x1a\n";
   file.reserve(rows_bytes + kStoredFileOverhead);
   append_chunk(file, "IHDR", 13, [&] {

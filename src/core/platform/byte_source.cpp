@@ -72,8 +72,7 @@ struct ByteSource::File {
       chunk.resize(std::min(kSourceChunkBytes, static_cast<std::uint64_t>(opened.st_size) - begin));
       TIDELINE_CHECK_OK(read_plain(begin, chunk.size(), chunk.data()));
       if (std::hash<std::string_view>()(chunk) != checksums[number])
-        return Error{ErrorCode::kCorrupt,
-                     fmt::format("'{}' was damaged on the disk: restart this program", printable(name))};
+        return Error{ErrorCode::kCorrupt, fmt::format("'{}' was damaged on the disk: restart this program", printable(name))};
       done += chunk.copy(target + done, size - done, offset + done - begin);
     }
     return {};

@@ -37,8 +37,7 @@ Result<std::string> read_exactly(int fd, std::uint64_t offset, std::uint64_t len
     const ssize_t got = ::pread(fd, bytes.data() + done, want, static_cast<off_t>(offset + done));
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return Error{ErrorCode::kInternal, fmt::format("cannot read '{}': {}", printable(path), reason())};
-    if (got == 0)
-      return Error{ErrorCode::kCorrupt, fmt::format("'{}' became shorter while it was read", printable(path))};
+    if (got == 0) return Error{ErrorCode::kCorrupt, fmt::format("'{}' became shorter while it was read", printable(path))};
     done += static_cast<std::uint64_t>(got);
   }
   return bytes;
@@ -51,9 +50,8 @@ Result<std::uint64_t> regular_size(int fd, const std::string& path, bool single_
   if (!S_ISREG(status.st_mode))
     return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is not a regular file", printable(path))};
   if (single_link && status.st_nlink != 1)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("'{}' has {} hard links; external data must be a file of its own", printable(path), status.st_nlink)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' has {} hard links; external data must be a file of its own",
+                                                          printable(path), status.st_nlink)};
   return static_cast<std::uint64_t>(status.st_size);
 }
 
@@ -110,8 +108,8 @@ Result<std::pair<Descriptor, std::uint64_t>> open_bounded(const std::string& pat
   if (!file) return Error{ErrorCode::kNotFound, fmt::format("cannot open '{}': {}", shown_value(path), reason())};
   TIDELINE_TRY(const std::uint64_t size, regular_size(file.get(), path, false));
   if (size > bytes_max)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' has {}, above the limit of {}", printable(path),
-                                                          format_bytes(size), format_bytes(bytes_max))};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("'{}' has {}, above the limit of {}", printable(path), format_bytes(size), format_bytes(bytes_max))};
   return std::pair(std::move(file), size);
 }
 
@@ -198,8 +196,7 @@ Result<std::vector<std::string>> list_files(const std::string& folder) {
   for (auto it = std::filesystem::directory_iterator(folder, status); !status && it != std::filesystem::directory_iterator();
        it.increment(status))
     if (it->is_regular_file(status)) names.push_back(it->path().filename().string());
-  if (status)
-    return Error{ErrorCode::kNotFound, fmt::format("cannot list '{}': {}", printable(folder), status.message())};
+  if (status) return Error{ErrorCode::kNotFound, fmt::format("cannot list '{}': {}", printable(folder), status.message())};
   std::sort(names.begin(), names.end());
   return names;
 }
@@ -208,8 +205,7 @@ Status make_folders(const std::string& path) {
   std::error_code status;
   std::filesystem::create_directories(path, status);
   if (status)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("cannot create folder '{}': {}", printable(path), status.message())};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("cannot create folder '{}': {}", printable(path), status.message())};
   return {};
 }
 
@@ -218,8 +214,8 @@ Result<std::string> read_beneath(const std::string& folder, const std::string& r
   TIDELINE_TRY(const Descriptor file, open_beneath(folder, relative));
   TIDELINE_TRY(const std::uint64_t size, regular_size(file.get(), relative, true));
   if (offset > size || length > size - offset)
-    return Error{ErrorCode::kCorrupt, fmt::format("'{}' has {} bytes, but bytes {} to {} were requested",
-                                                  printable(relative), size, offset, offset + length)};
+    return Error{ErrorCode::kCorrupt, fmt::format("'{}' has {} bytes, but bytes {} to {} were requested", printable(relative),
+                                                  size, offset, offset + length)};
   if (length > bytes_max)
     return Error{ErrorCode::kInvalidArgument, fmt::format("{} of '{}' are above the limit of {}", format_bytes(length),
                                                           printable(relative), format_bytes(bytes_max))};

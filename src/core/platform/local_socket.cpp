@@ -34,9 +34,8 @@ Result<sockaddr_un> local_address(const std::string& path) {
   if (path.empty() || path.size() >= sizeof address.sun_path || path.find('\0') != std::string::npos)
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format(
-            "the path of a control socket must have 1 to {} bytes, but '{}' has {}: give a shorter one with --socket",
-            sizeof address.sun_path - 1, printable(path), path.size())};
+        fmt::format("the path of a control socket must have 1 to {} bytes, but '{}' has {}: give a shorter one with --socket",
+                    sizeof address.sun_path - 1, printable(path), path.size())};
   std::memcpy(address.sun_path, path.data(), path.size());
   return address;
 }
@@ -73,8 +72,7 @@ class LocalListener::Lock {
       const Place own{status.st_dev, status.st_ino};
       if (place_of(path) == own) return std::unique_ptr<Lock>(new Lock(path, std::move(file), own));
     }
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("cannot lock {}: other processes keep replacing it", printable(path))};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot lock {}: other processes keep replacing it", printable(path))};
   }
   ~Lock() {
     if (place_of(path_) == place_) ::unlink(path_.c_str());
@@ -221,8 +219,7 @@ Result<std::string> ask_local(const std::string& path, std::string_view line, st
       return Error{ErrorCode::kCancelled, "interrupted; the coordinator may still carry out the request"};
     if (ready == 0 && std::chrono::steady_clock::now() < deadline) continue;
     if (ready == 0)
-      return Error{ErrorCode::kDeadlineExceeded,
-                   fmt::format("timed out waiting for a response at {}", printable(path))};
+      return Error{ErrorCode::kDeadlineExceeded, fmt::format("timed out waiting for a response at {}", printable(path))};
     const ssize_t got = ::recv(socket.get(), piece, sizeof piece, 0);
     if (got < 0 && errno == EINTR) continue;
     if (got <= 0)

@@ -187,8 +187,7 @@ Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words,
     TIDELINE_TRY(output, Pipe::make());
     // Sources read a child's output; a command sink only writes to its input.
     if (is_reserved_descriptor(output.read.get()))
-      return Error{ErrorCode::kOverloaded, "cannot create a pipe: " + open_file_limit_text(),
-                   ErrorReason::kOpenFileLimit};
+      return Error{ErrorCode::kOverloaded, "cannot create a pipe: " + open_file_limit_text(), ErrorReason::kOpenFileLimit};
   }
   std::vector<char*> arguments;
   for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
@@ -205,8 +204,7 @@ Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words,
   if (const int reason = wait_for_start(report)) {
     while (::waitpid(child, nullptr, 0) < 0 && errno == EINTR) {
     }
-    return Error{ErrorCode::kNotFound,
-                 fmt::format("cannot start '{}': {}", printable(words[0]), std::strerror(reason))};
+    return Error{ErrorCode::kNotFound, fmt::format("cannot start '{}': {}", printable(words[0]), std::strerror(reason))};
   }
   return std::pair{child, std::move(output)};
 }

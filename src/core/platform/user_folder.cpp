@@ -53,8 +53,7 @@ class Listing {
                      fmt::format("'{}' has more than {} entries", printable(folder.string()), options_.entries_max)};
     }
     if (status)
-      return Error{ErrorCode::kNotFound,
-                   fmt::format("cannot list '{}': {}", printable(folder.string()), status.message())};
+      return Error{ErrorCode::kNotFound, fmt::format("cannot list '{}': {}", printable(folder.string()), status.message())};
     std::sort(here.begin(), here.end(), [](const UserEntry& a, const UserEntry& b) { return a.name < b.name; });
     for (const UserEntry& entry : here) {
       found_.push_back({prefix + entry.name, entry.is_folder});

@@ -22,8 +22,7 @@ Status check_writable(const std::string& folder, std::uint64_t bytes) {
   std::string name = folder + "/.tideline-XXXXXX";
   const Descriptor file(::mkostemp(name.data(), O_CLOEXEC));
   if (!file)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("cannot write into '{}': {}", printable(folder), std::strerror(errno))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("cannot write into '{}': {}", printable(folder), std::strerror(errno))};
   // Some file systems cannot reserve room: there what they say is free must do.
   int failure = bytes > 0 && ::fallocate(file.get(), 0, 0, static_cast<off_t>(bytes)) != 0 ? errno : 0;
   if (failure != 0 && failure != ENOSPC && failure != EDQUOT && failure != EFBIG) {
@@ -33,8 +32,8 @@ Status check_writable(const std::string& folder, std::uint64_t bytes) {
   }
   ::unlink(name.c_str());
   if (failure == 0) return {};
-  return Error{ErrorCode::kInvalidArgument, fmt::format("cannot write {} into '{}': {}", format_bytes(bytes),
-                                                        printable(folder), std::strerror(failure))};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("cannot write {} into '{}': {}", format_bytes(bytes), printable(folder), std::strerror(failure))};
 }
 
 }  // namespace tideline

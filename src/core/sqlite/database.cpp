@@ -149,8 +149,7 @@ Result<std::string> set_aside(const std::string& path) {
   const std::string aside = path + ".damaged";
   std::error_code failure, ignored;
   std::filesystem::rename(path, aside, failure);
-  if (failure)
-    return Error{ErrorCode::kNotFound, fmt::format("cannot rename {}: {}", printable(path, 400), failure.message())};
+  if (failure) return Error{ErrorCode::kNotFound, fmt::format("cannot rename {}: {}", printable(path, 400), failure.message())};
   std::filesystem::remove(aside + "-wal", ignored);
   std::filesystem::rename(path + "-wal", aside + "-wal", ignored);
   std::filesystem::remove(path + "-shm", ignored);

@@ -150,10 +150,9 @@ Result<Elements> elements_of(std::string_view descr) {
     // One byte has no order; NumPy accepts any mark there.
     if (type.descr[0] == '|' && descr.size() == 3 && descr.substr(1) == type.descr.substr(1)) return Elements{type.dtype, false};
   }
-  return Error{ErrorCode::kUnsupported,
-               fmt::format("elements of type '{}' are not supported; save numbers, booleans or text: "
-                           "numpy.save(FILE, x.astype('float32')), or x.astype(str)",
-                           printable(descr))};
+  return Error{ErrorCode::kUnsupported, fmt::format("elements of type '{}' are not supported; save numbers, booleans or text: "
+                                                    "numpy.save(FILE, x.astype('float32')), or x.astype(str)",
+                                                    printable(descr))};
 }
 
 // What stands before the numbers.

@@ -32,9 +32,7 @@ constexpr std::array<std::pair<std::string_view, DType>, 13> kStoredTypes{{{"F64
                                                                            {"U8", DType::kUint8},
                                                                            {"BOOL", DType::kBool}}};
 
-Error damaged(std::string_view reason) {
-  return Error{ErrorCode::kCorrupt, fmt::format("damaged file: {}", reason)};
-}
+Error damaged(std::string_view reason) { return Error{ErrorCode::kCorrupt, fmt::format("damaged file: {}", reason)}; }
 
 Result<std::uint64_t> size_or_place(const nlohmann::json& value, std::string_view name) {
   if (!value.is_number_unsigned())

@@ -61,8 +61,8 @@ Result<std::vector<std::string_view>> strings_of(const TensorView& tensor) {
 
 Status append_string(std::string& data, std::string_view element) {
   if (data.size() + kStringLengthBytes + element.size() > kStringTensorBytesMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("the strings of a tensor are larger than the limit of {}",
-                                                          format_bytes(kStringTensorBytesMax))};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("the strings of a tensor are larger than the limit of {}", format_bytes(kStringTensorBytesMax))};
   const auto length = static_cast<std::uint32_t>(element.size());
   data.append(reinterpret_cast<const char*>(&length), sizeof length).append(element);
   return {};

@@ -65,8 +65,7 @@ Result<Bytes> byte_size(DType dtype, std::span<const std::int64_t> shape) {
   if (shape.size() > limits::kTensorRankMax)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("a tensor has {} dimensions, above the limit of {}", shape.size(), limits::kTensorRankMax)};
-  if (!has_rank(shape))
-    return Error{ErrorCode::kInvalidArgument, "the number of dimensions is unknown, so the size is too"};
+  if (!has_rank(shape)) return Error{ErrorCode::kInvalidArgument, "the number of dimensions is unknown, so the size is too"};
   // A zero anywhere makes the tensor empty, however large the others are; they are still checked for sense.
   bool empty = false;
   for (const std::int64_t dim : shape) {

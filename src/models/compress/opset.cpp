@@ -186,8 +186,8 @@ Status raise_opset(onnx::ModelProto& model, const Graph& measured) {
   if (from >= kRaisedOpset) return {};
   if (from < kOldestOpset || !model.functions().empty())
     return Error{ErrorCode::kUnsupported,
-                 fmt::format("the model has opset {}{} and cannot be converted; export it with opset {} or later",
-                             from, from < kOldestOpset ? "" : " with local functions", kRaisedOpset)};
+                 fmt::format("the model has opset {}{} and cannot be converted; export it with opset {} or later", from,
+                             from < kOldestOpset ? "" : " with local functions", kRaisedOpset)};
   TIDELINE_CHECK_OK(OpsetRaiser(model, measured).raise(*model.mutable_graph()));
   for (onnx::OperatorSetIdProto& set : *model.mutable_opset_import())
     if (set.domain().empty() || set.domain() == "ai.onnx") set.set_version(kRaisedOpset);

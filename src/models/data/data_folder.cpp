@@ -47,8 +47,7 @@ Status check_tree(const fs::path& folder, const fs::path& top) {
 Result<std::string> data_inside(const std::string& folder, const std::string& word) {
   std::error_code status;
   const fs::path root = fs::canonical(folder, status);
-  if (status)
-    return Error{ErrorCode::kNotFound, fmt::format("the data folder '{}': {}", printable(folder), status.message())};
+  if (status) return Error{ErrorCode::kNotFound, fmt::format("the data folder '{}': {}", printable(folder), status.message())};
   const std::size_t colon = word.find(':');
   const std::string kind = word.substr(0, colon == std::string::npos ? 0 : colon + 1);
   const fs::path name(word.substr(kind.size()));

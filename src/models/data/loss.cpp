@@ -29,8 +29,8 @@ Result<Loss> cross_entropy(const TensorView& logits, std::span<const std::int32_
   for (std::size_t row = 0; row < labels.size(); ++row, z += classes, gradient += classes) {
     const auto label = static_cast<std::size_t>(labels[row]);
     if (labels[row] < 0 || label >= classes)
-      return Error{ErrorCode::kInvalidArgument, fmt::format("label {} is not one of the model's {} classes (0 to {})",
-                                                            labels[row], classes, classes - 1)};
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("label {} is not one of the model's {} classes (0 to {})", labels[row], classes, classes - 1)};
     const auto* const largest = std::max_element(z, z + classes);
     if (static_cast<std::size_t>(largest - z) == label) ++loss.correct;
     double sum = 0;
@@ -49,10 +49,9 @@ Result<Loss> joint_cross_entropy(const TensorView& scores, std::span<const std::
   const std::size_t rows = labels.size(), columns = rows == 0 ? 0 : scores.bytes.size() / sizeof(float) / rows;
   const std::size_t classes = columns / weights.size();
   if (classes == 0 || classes * weights.size() != columns)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the model and its exits have {} classes together; each of the {} "
-                             "must have as many as the others",
-                             columns, weights.size())};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the model and its exits have {} classes together; each of the {} "
+                                                          "must have as many as the others",
+                                                          columns, weights.size())};
   const auto* const from = reinterpret_cast<const float*>(scores.bytes.data());
   Loss all{.gradient = {.spec = *scores.spec, .data = Buffer(scores.bytes.size())}};
   auto* const to = reinterpret_cast<float*>(all.gradient.data.data());

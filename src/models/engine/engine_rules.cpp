@@ -24,12 +24,11 @@ bool fits_declared(const TensorSpec& declared, const TensorSpec& given) {
 
 Status check_engine_options(const EngineOptions& options) {
   if (options.threads < 1 || options.threads > limits::kEngineThreadsMax) {
-    return Error{ErrorCode::kInvalidArgument, "threads must be 1 to " + std::to_string(limits::kEngineThreadsMax) +
-                                                  ", not " + std::to_string(options.threads)};
+    return Error{ErrorCode::kInvalidArgument, "threads must be 1 to " + std::to_string(limits::kEngineThreadsMax) + ", not " +
+                                                  std::to_string(options.threads)};
   }
   if (options.concurrent_runs < 1 || options.concurrent_runs > limits::kEngineThreadsMax / options.threads) {
-    return Error{ErrorCode::kInvalidArgument,
-                 "workers times threads must be 1 to " + std::to_string(limits::kEngineThreadsMax)};
+    return Error{ErrorCode::kInvalidArgument, "workers times threads must be 1 to " + std::to_string(limits::kEngineThreadsMax)};
   }
   return {};
 }
@@ -41,8 +40,7 @@ Error stopped_error(Watchdog::Reason reason, std::string_view doing) {
   if (reason == Watchdog::Reason::kCancelled) {
     return Error{ErrorCode::kCancelled, std::string(doing) + " the model was cancelled"};
   }
-  return Error{ErrorCode::kDeadlineExceeded,
-               std::string(doing) + " the model took longer than its deadline allows"};
+  return Error{ErrorCode::kDeadlineExceeded, std::string(doing) + " the model took longer than its deadline allows"};
 }
 
 Status check_not_stopped(const std::optional<SteadyTime>& deadline, const CancelToken* cancel, std::string_view doing) {
@@ -64,8 +62,7 @@ Status check_run_inputs(const Session& session, std::span<const TensorView> inpu
 
 Status check_run_input(const TensorSpec& declared, const TensorView& input) {
   if (input.spec == nullptr || !fits_declared(declared, *input.spec))
-    return Error{ErrorCode::kInvalidArgument, "input " + printable(declared.name) + " must be " + describe(declared) +
-                                                  ", not " +
+    return Error{ErrorCode::kInvalidArgument, "input " + printable(declared.name) + " must be " + describe(declared) + ", not " +
                                                   (input.spec == nullptr ? std::string("missing") : describe(*input.spec))};
   if (Status data = check_tensor_data(input); !data)
     return with_context(std::move(data).error(), "input " + printable(declared.name));

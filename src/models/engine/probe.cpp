@@ -223,8 +223,7 @@ Result<std::vector<Tensor>> seeded_inputs(const Model& model, std::uint64_t seed
     }
     TIDELINE_TRY(const Bytes bytes, byte_size(tensor.spec.dtype, tensor.spec.shape));
     if (bytes > memory_share_bytes()) {
-      return Error{ErrorCode::kOverloaded, "input " + describe(tensor.spec) + " is over " +
-                                               format_bytes(memory_share_bytes()) +
+      return Error{ErrorCode::kOverloaded, "input " + describe(tensor.spec) + " is over " + format_bytes(memory_share_bytes()) +
                                                ", three quarters of this host's memory; give a smaller --shape"};
     }
     tensor.data = Buffer(bytes);

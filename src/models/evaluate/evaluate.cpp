@@ -45,8 +45,7 @@ void add_reads(const onnx::NodeProto& node, std::unordered_set<std::string>& nam
 Result<onnx::ModelProto> with_outputs(const Model& model, std::span<const std::string> outputs) {
   TIDELINE_TRY(const std::string bytes, model.onnx_bytes());
   onnx::ModelProto proto;
-  if (!proto.ParseFromString(bytes))
-    return Error{ErrorCode::kInternal, "the checked form of the model does not parse"};
+  if (!proto.ParseFromString(bytes)) return Error{ErrorCode::kInternal, "the checked form of the model does not parse"};
   proto.mutable_graph()->clear_output();
   std::unordered_set<std::string> needed(outputs.begin(), outputs.end());
   for (const std::string& output : outputs) proto.mutable_graph()->add_output()->set_name(output);

@@ -231,9 +231,9 @@ class BatchStep {
       pixels += std::uint64_t{info.width} * info.height;
     }
     if (pixels > limits::kImagePixelsMax)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("the images of a batch have {} pixels together, above the limit of {}", pixels,
-                               limits::kImagePixelsMax)};
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("the images of a batch have {} pixels together, above the limit of {}", pixels, limits::kImagePixelsMax)};
     std::vector<Tensor> decoded;
     std::vector<PackedPicture> packed;
     for (const PackedPicture& file : files) {

@@ -38,8 +38,7 @@ Buffer pack_pictures(std::span<const PackedPicture> pictures) {
 
 Result<std::vector<PackedPicture>> unpack_pictures(std::span<const std::byte> packed, std::size_t count) {
   const auto wrong = [&](const char* what) {
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the model takes {} images at once, but a request {}", count, what)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the model takes {} images at once, but a request {}", count, what)};
   };
   std::vector<PackedPicture> pictures;
   for (std::size_t i = 0; i < count; ++i) {

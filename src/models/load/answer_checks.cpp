@@ -62,8 +62,8 @@ Result<std::string> check_labels(const Chain& chain, const std::vector<std::stri
     std::vector<std::string> shapes;
     for (const TensorSpec& spec : in) shapes.push_back(describe(spec));
     std::string message =
-        fmt::format("there are {} labels, but the step '{}' finds {} classes in {}: {}", count, to_string(step.kind),
-                    classes, fmt::join(shapes, " and "), why_other_classes(step, classes, count));
+        fmt::format("there are {} labels, but the step '{}' finds {} classes in {}: {}", count, to_string(step.kind), classes,
+                    fmt::join(shapes, " and "), why_other_classes(step, classes, count));
     if (step.kind != OutputKind::kBoxes && classes > count + 1) return message;
     return Error{ErrorCode::kInvalidArgument, std::move(message)};
   }

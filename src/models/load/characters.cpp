@@ -51,9 +51,8 @@ Status settle_characters(const Model& model, const Chain& chain, std::vector<std
     TIDELINE_TRY(characters, characters_in(model));
   }
   if (characters.empty())
-    return Error{
-        ErrorCode::kInvalidArgument,
-        "the model lists no characters for the step 'ctc': give a file with one character per line as `labels`"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "the model lists no characters for the step 'ctc': give a file with one character per line as `labels`"};
   const std::int64_t classes = chain.cuts[chain.block_count() - 1].tensors[0].shape.back();
   if (classes > 0 && static_cast<std::size_t>(classes) <= characters.size())
     return Error{ErrorCode::kInvalidArgument,

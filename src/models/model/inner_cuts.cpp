@@ -16,8 +16,8 @@ namespace tideline {
 namespace {
 
 Error no_cut(const std::vector<std::string>& names, std::string_view why) {
-  return Error{ErrorCode::kInvalidArgument, fmt::format("{} are not a cut of the model: {}",
-                                                        printable(fmt::format("{}", fmt::join(names, ", ")), 400), why)};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("{} are not a cut of the model: {}", printable(fmt::format("{}", fmt::join(names, ", ")), 400), why)};
 }
 
 class Sets {

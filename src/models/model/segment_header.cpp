@@ -180,8 +180,8 @@ Result<std::string> write_segment_header(const SegmentParts& parts, std::uint64_
   if (parts.input) header["input_section"] = json::parse(write_input_section(*parts.input));
   const std::string text = header.dump();
   if (text.size() > limits::kSegmentHeaderBytesMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("the header would have {} bytes, above the limit of {}",
-                                                      text.size(), limits::kSegmentHeaderBytesMax)};
+    return Error{ErrorCode::kUnsupported, fmt::format("the header would have {} bytes, above the limit of {}", text.size(),
+                                                      limits::kSegmentHeaderBytesMax)};
   std::string bytes;
   bytes += kMagic;
   append_little_endian(bytes, onnx_bytes > limits::kModelFileBytesMax ? kLargeVersion : kVersion);

@@ -102,9 +102,8 @@ bool is_dense_layer(const Model& model, const Chain& chain, std::uint32_t block)
 Result<std::vector<std::uint32_t>> dense_layers(const Model& model, const Chain& chain, std::uint32_t first_block,
                                                 const std::vector<std::uint32_t>& wanted) {
   if (chain.signal || !chain.state.empty())
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("layers cannot be divided in a model with {}: use a plan with cuts",
-                             chain.signal ? "a series or sound as input" : "`state`")};
+    return Error{ErrorCode::kUnsupported, fmt::format("layers cannot be divided in a model with {}: use a plan with cuts",
+                                                      chain.signal ? "a series or sound as input" : "`state`")};
   std::vector<std::uint32_t> all;
   for (std::uint32_t block = first_block; block < chain.output_cut(); ++block)
     if (is_dense_layer(model, chain, block)) all.push_back(block);
@@ -117,16 +116,15 @@ Result<std::vector<std::uint32_t>> dense_layers(const Model& model, const Chain&
   for (const std::uint32_t block : wanted)
     if (!std::ranges::binary_search(all, block))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("block {} is no fully connected layer{} that can be divided; these are: {}", block,
-                               where, fmt::join(all, ", "))};
+                   fmt::format("block {} is no fully connected layer{} that can be divided; these are: {}", block, where,
+                               fmt::join(all, ", "))};
   return wanted.empty() ? all : wanted;
 }
 
 Result<DenseLayer> DenseLayer::read(Engine& engine, const Model& model, const Chain& chain, std::uint32_t block) {
   // Planners take the block from a profile, which is a file.
   if (!is_dense_layer(model, chain, block))
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("block {} is no fully connected layer that can be divided", block)};
+    return Error{ErrorCode::kUnsupported, fmt::format("block {} is no fully connected layer that can be divided", block)};
   onnx::ModelProto proto;
   {
     TIDELINE_TRY(const std::string onnx, extract_onnx(model, chain, block, block));

@@ -19,8 +19,8 @@ using Columns = std::vector<BoxColumn>;
 Error misread(const OutputStep& step, std::span<const TensorSpec> in, std::string_view why) {
   std::vector<std::string> found;
   for (const TensorSpec& spec : in) found.push_back(describe(spec));
-  return Error{ErrorCode::kInvalidArgument, fmt::format("boxes of the format '{}' {}, found {}", to_string(step.format),
-                                                        why, fmt::join(found, " and "))};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("boxes of the format '{}' {}, found {}", to_string(step.format), why, fmt::join(found, " and "))};
 }
 
 // What the numbers of a box are, the tensors beside each other. Torchvision's models give the classes before the scores.

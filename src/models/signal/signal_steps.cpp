@@ -50,11 +50,10 @@ Result<std::vector<float>> finite_floats(InputStep step, const TensorView& in) {
 Status check_clip_length(const SignalSection& section, std::uint64_t samples) {
   // Resampling a clip of exactly the window's duration may round up.
   if (section.crop != ClipCrop::kRefuse || samples <= section.samples() + 1ULL) return {};
-  return Error{
-      ErrorCode::kInvalidArgument,
-      fmt::format("the clip lasts {:.4g} s, but the model's window {:.4g} s: send one window in each request, or "
-                  "set `crop: start` or `crop: centre` in the input section",
-                  static_cast<double>(samples) / section.rate, section.samples() / section.rate)};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("the clip lasts {:.4g} s, but the model's window {:.4g} s: send one window in each request, or "
+                           "set `crop: start` or `crop: centre` in the input section",
+                           static_cast<double>(samples) / section.rate, section.samples() / section.rate)};
 }
 
 Result<Tensor> resample_step(const SignalSection& section, const TensorView& in) {

@@ -85,8 +85,7 @@ class OverlapMaker {
       const bool is_single = std::none_of(op(n).output().begin() + 1, op(n).output().end(),
                                           [&](const std::string& other) { return needed.contains(other); });
       if (!is_single)
-        return Error{ErrorCode::kUnsupported,
-                     fmt::format("'{}' ({}) has several results", printable(made), op(n).op_type())};
+        return Error{ErrorCode::kUnsupported, fmt::format("'{}' ({}) has several results", printable(made), op(n).op_type())};
       if (!needed.contains(made)) continue;
       ops_.push_back(n);
       for (const std::string& name : op(n).input())

@@ -25,8 +25,8 @@ Status check_ends(const PicturePart& part) {
     const TensorSpec spec = part.spec_of(end->name());
     if (spec.dtype != DType::kFloat32 || spec.shape.size() != 4 || spec.shape[0] != 1)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("'{}' is {}, not one float32 feature map: batch 1, channels, rows, columns",
-                               printable(spec.name), describe(spec))};
+                   fmt::format("'{}' is {}, not one float32 feature map: batch 1, channels, rows, columns", printable(spec.name),
+                               describe(spec))};
   }
   return {};
 }

@@ -121,8 +121,8 @@ Status StripPicture::put(std::size_t tensor, const std::vector<std::int64_t>& wh
   const Pieces pieces = pieces_of(spec, part_.axis);
   const auto all = static_cast<std::size_t>(all_lines(tensor));
   if (lines.data.size() != pieces.count * pieces.bytes * which.size())
-    return Error{ErrorCode::kCorrupt, fmt::format("received {} lines of '{}', expected {}", describe(lines.spec),
-                                                  printable(spec.name), which.size())};
+    return Error{ErrorCode::kCorrupt,
+                 fmt::format("received {} lines of '{}', expected {}", describe(lines.spec), printable(spec.name), which.size())};
   Tensor& whole = whole_[tensor];
   if (whole.data.empty()) whole = {.spec = spec, .data = Buffer(pieces.count * pieces.bytes * all)};
   each_run(which, [&](std::size_t first, std::size_t place, std::size_t length) {

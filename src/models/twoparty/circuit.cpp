@@ -14,15 +14,13 @@ namespace {
 // Each knot is a comparison for every element; Tanh has 20.
 constexpr std::size_t kKnotsMax = 64;
 
-Error inconsistent(std::string_view what) {
-  return {ErrorCode::kCorrupt, fmt::format("the circuit is inconsistent: {}", what)};
-}
+Error inconsistent(std::string_view what) { return {ErrorCode::kCorrupt, fmt::format("the circuit is inconsistent: {}", what)}; }
 
 Status within(std::uint64_t found, std::uint64_t limit, std::string_view what) {
   if (found <= limit) return {};
-  return Error{ErrorCode::kUnsupported,
-               fmt::format("a request needs {} {}, above the limit of {}; use a later cut or a smaller model", found,
-                           what, limit)};
+  return Error{
+      ErrorCode::kUnsupported,
+      fmt::format("a request needs {} {}, above the limit of {}; use a later cut or a smaller model", found, what, limit)};
 }
 
 bool is_sound(const Axis& axis) {

@@ -96,8 +96,7 @@ Result<Circuit> decode_circuit(std::string_view bytes) {
   CircuitDecoder decoder{bytes.substr(kCircuitMagic.size())};
   Circuit circuit;
   decoder.field(circuit);
-  if (decoder.failed || !decoder.rest.empty())
-    return Error{ErrorCode::kCorrupt, "the circuit is truncated or damaged"};
+  if (decoder.failed || !decoder.rest.empty()) return Error{ErrorCode::kCorrupt, "the circuit is truncated or damaged"};
   TIDELINE_CHECK_OK(validate(circuit));
   return circuit;
 }

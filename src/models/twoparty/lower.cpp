@@ -126,8 +126,7 @@ class GraphWalk {
     if (found != given.end() && element_count(spec.shape) == 0) spec.shape = found->shape;
     const bool is_float = value.type().tensor_type().elem_type() == onnx::TensorProto::FLOAT;
     if (const Status status = is_float ? check_shape(spec.shape) : unsupported("it must be float32"); !status)
-      return unsupported(
-          fmt::format("tensor '{}' cannot be shared: {}", printable(spec.name), status.error().message));
+      return unsupported(fmt::format("tensor '{}' cannot be shared: {}", printable(spec.name), status.error().message));
     define(spec.name, shared_operand(g_.builder.input(spec), spec.shape));
     return {};
   }

@@ -53,8 +53,8 @@ class Evaluator {
     const Round& round = schedule_.cost.rounds[round_];
     const std::uint64_t expected = supply_.is_device() ? round.response : round.request;
     if (message.size() == expected) return {};
-    return Error{ErrorCode::kCorrupt, fmt::format("the message of round {} must have {} bytes, but has {}",
-                                                  round_ + 1, expected, message.size())};
+    return Error{ErrorCode::kCorrupt,
+                 fmt::format("the message of round {} must have {} bytes, but has {}", round_ + 1, expected, message.size())};
   }
   void end_round() {
     failed_ = false;

@@ -114,9 +114,9 @@ Result<std::vector<Tensor>> evaluate_plain(const Circuit& circuit, const Weights
     for (std::int64_t at = 0; at < gate.size; ++at) {
       const Wide element = plain_element(circuit, gate, values, weights.of_gate[index], at);
       if (element <= -limit || element >= limit)
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("a value of gate {} is not below {} in magnitude; scale the input or the model",
-                                 index, kMagnitudeLimit)};
+        return Error{
+            ErrorCode::kInvalidArgument,
+            fmt::format("a value of gate {} is not below {} in magnitude; scale the input or the model", index, kMagnitudeLimit)};
       value[at] = static_cast<std::int64_t>(element);
     }
     values.push_back(std::move(value));

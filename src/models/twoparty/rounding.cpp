@@ -107,9 +107,8 @@ Status estimate_rounding(const Circuit& circuit, const RealWeights& weights, Sca
     const Output& output = circuit.outputs[i];
     const Variance mean = known[output.gate].as(circuit.gates[output.gate].size, 1, 1)[0];
     if (mean.weights * kDeviationsMin * kDeviationsMin > mean.signal)
-      return Error{ErrorCode::kUnsupported,
-                   fmt::format("the weights that make '{}' differ too much in magnitude for fixed point",
-                               printable(output.spec.name))};
+      return Error{ErrorCode::kUnsupported, fmt::format("the weights that make '{}' differ too much in magnitude for fixed point",
+                                                        printable(output.spec.name))};
     // An output that does not depend on the inputs is not lost if they are.
     if (mean.signal == 0) continue;
     scales.outputs[i].floor = floor_exponent(mean.values);

@@ -84,9 +84,8 @@ Result<const Network*> find(std::string_view name) {
     if (entry.name != name) names.push_back(entry.name);
   const std::string_view near = nearest(name, names);
   return Error{ErrorCode::kNotFound,
-               near.empty()
-                   ? fmt::format("there is no network '{}'; `tideline zoo --list` shows all of them", printable(name))
-                   : fmt::format("there is no network '{}'; did you mean '{}'?", printable(name), near)};
+               near.empty() ? fmt::format("there is no network '{}'; `tideline zoo --list` shows all of them", printable(name))
+                            : fmt::format("there is no network '{}'; did you mean '{}'?", printable(name), near)};
 }
 
 }  // namespace
@@ -114,8 +113,7 @@ Result<TrainedModel> zoo_model(std::string_view name, const StoredTensors& train
     std::vector<std::string_view> names;
     for (const Network& other : networks())
       if (other.published.build != nullptr) names.push_back(other.entry.name);
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("'{}' cannot import weights; these can: {}", name, fmt::join(names, ", "))};
+    return Error{ErrorCode::kUnsupported, fmt::format("'{}' cannot import weights; these can: {}", name, fmt::join(names, ", "))};
   }
   const StoredTensors weights = zoo::without_shared_prefix(trained);
   zoo::OnnxBuilder builder(name);

@@ -47,11 +47,10 @@ Result<std::string> parse_serial(const std::string& text) {
   if (serial.starts_with("0X")) serial.erase(0, 2);
   serial.erase(0, serial.find_first_not_of('0'));
   if (serial.empty() || serial.size() > kSerialDigitsMax || serial.find_first_not_of("0123456789ABCDEF") != std::string::npos)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("'{}' is not a serial number: expected up to {} hexadecimal digits, as `tideline trust show` "
-                    "prints them",
-                    printable(text), kSerialDigitsMax)};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("'{}' is not a serial number: expected up to {} hexadecimal digits, as `tideline trust show` "
+                             "prints them",
+                             printable(text), kSerialDigitsMax)};
   return serial.size() % 2 == 0 ? serial : "0" + serial;
 }
 
@@ -63,8 +62,8 @@ Status wait_past_revocation(Ledger& ledger, const std::string& name) {
   if (trust::wall_now() == *revoked) std::this_thread::sleep_for(*revoked + kPastTheSecond - std::chrono::system_clock::now());
   if (const WallTime now = trust::wall_now(); now <= *revoked)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("'{}' was revoked at {}, but this host's clock says {}; correct it, or choose another name",
-                             name, trust::format_time(*revoked), trust::format_time(now))};
+                 fmt::format("'{}' was revoked at {}, but this host's clock says {}; correct it, or choose another name", name,
+                             trust::format_time(*revoked), trust::format_time(now))};
   return {};
 }
 
@@ -125,9 +124,8 @@ Result<Authority> Authority::create(const std::string& folder) {
 
 Result<Authority> Authority::open(const std::string& folder) {
   if (!has_file(folder, kAuthorityKeyFile))
-    return Error{ErrorCode::kNotFound,
-                 fmt::format("'{}' has no readable {}; name the folder that `tideline trust init` created",
-                             printable(folder, 400), kAuthorityKeyFile)};
+    return Error{ErrorCode::kNotFound, fmt::format("'{}' has no readable {}; name the folder that `tideline trust init` created",
+                                                   printable(folder, 400), kAuthorityKeyFile)};
   Root root;
   TIDELINE_TRY(root.key, read_key(file_in(folder, kAuthorityKeyFile)));
   TIDELINE_TRY(auto certificates, read_certificates(file_in(folder, trust::kAuthorityFile)));
@@ -149,8 +147,7 @@ Status Authority::check(const Grant& grant) const {
   TIDELINE_CHECK_OK(check_subject(grant.subject));
   if (grant.subject.role == trust::Role::kIssuer)
     return Error{ErrorCode::kInvalidArgument, "only `tideline trust serve` has the role issuer"};
-  if (grant.lifetime < Seconds(1))
-    return Error{ErrorCode::kInvalidArgument, "a certificate is valid for at least a second"};
+  if (grant.lifetime < Seconds(1)) return Error{ErrorCode::kInvalidArgument, "a certificate is valid for at least a second"};
   if (trust::wall_now() + grant.lifetime > end())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("the certificate would outlive the authority, which expires at {}; shorten --valid",
@@ -166,8 +163,8 @@ Result<CertificateRecord> Authority::sign(Ledger& ledger, const Grant& grant, EV
   if (const WallTime start = trust::to_wall_time(*X509_get0_notBefore(root_.certificate.get())), now = trust::wall_now();
       now < start || now >= end())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the authority is valid from {} to {}, but its host's clock says {}",
-                             trust::format_time(start), trust::format_time(end()), trust::format_time(now))};
+                 fmt::format("the authority is valid from {} to {}, but its host's clock says {}", trust::format_time(start),
+                             trust::format_time(end()), trust::format_time(now))};
   validity.not_after = std::min(validity.not_after, end());
   TIDELINE_TRY(const trust::Certificate certificate, sign_certificate(root_, grant.subject, key, validity));
   TIDELINE_TRY(trust::Identity identity, trust::identity_of(*certificate));
@@ -292,8 +289,8 @@ Result<CertificateRecord> Authority::redeem(const Application& application) cons
   if (token.revoked) return bad_token("was revoked");
   if ((!application.name.empty() && application.name != subject.name) || application.role.value_or(subject.role) != subject.role)
     return Error{ErrorCode::kPermissionDenied,
-                 fmt::format("the join token is for the {} '{}', not for the {} '{}'", to_string(subject.role),
-                             subject.name, to_string(application.role.value_or(subject.role)),
+                 fmt::format("the join token is for the {} '{}', not for the {} '{}'", to_string(subject.role), subject.name,
+                             to_string(application.role.value_or(subject.role)),
                              printable(application.name.empty() ? subject.name : application.name))};
   const auto proven = key_of_signing_request(application.signing_request);
   if (!proven) return Error{ErrorCode::kUnauthenticated, proven.error().message};

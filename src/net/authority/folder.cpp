@@ -140,8 +140,7 @@ Status write_issuer(const std::string& folder, const std::optional<Address>& iss
   std::error_code status;
   std::filesystem::remove(path, status);
   if (status)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("cannot remove '{}': {}", printable(path, 400), status.message())};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("cannot remove '{}': {}", printable(path, 400), status.message())};
   return {};
 }
 

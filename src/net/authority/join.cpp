@@ -122,7 +122,7 @@ Result<trust::Identity> renew_expired(const JoinOptions& options, const CancelTo
   TIDELINE_TRY(const Request request, late_renewal_request(*holder, *root));
   TIDELINE_TRY(const Reply reply,
                apply(options.issuer, trust::fingerprint(*root), request, deadline_in(options.patience), cancel));
-  // There is none if this host's clock is ahead, or if the issuer's release has no late renewals.
+  // There is none if this host's clock is ahead.
   if (!reply.certificate.empty()) {
     TIDELINE_CHECK_OK(apply_renewal(*holder, *root, reply.certificate));
     TIDELINE_CHECK_OK(store_certificate(options.folder, reply.certificate));

@@ -46,7 +46,7 @@ bool is_near_expiry(const trust::Identity& identity) {
 }
 
 // As ask_issuer(), but it keeps the connection: a handshake each minute would be most of an idle node's traffic. The issuer may
-// close it at any time, and one of 1.0.0 always does.
+// close it at any time.
 class IssuerConnection {
  public:
   explicit IssuerConnection(std::shared_ptr<trust::Credentials> credentials) : credentials_(std::move(credentials)) {}

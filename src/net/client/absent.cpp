@@ -11,15 +11,9 @@
 
 namespace tideline {
 
-std::string reason_of(const Error& error) {
-  std::size_t begin = 0;
-  for (const std::string_view tag : {"", ""})
-    if (const std::size_t at = error.message.rfind(tag); at != std::string::npos) begin = std::max(begin, at + tag.size());
-  return error.message.substr(begin);
-}
-
 wire::Absent absent_node(std::string node, const Error& error) {
-  return {.node = std::move(node), .code = error.code, .message = printable(reason_of(error), wire::kAbsentMessageMax)};
+  const std::string why = with_fix({error.code, cause_of(error)}, error.fix).message;
+  return {.node = std::move(node), .code = error.code, .message = printable(why, wire::kAbsentMessageMax)};
 }
 
 Error nobody_answers(const std::vector<wire::Absent>& absent) {

@@ -9,8 +9,6 @@
 
 namespace tideline {
 
-// What it says, without the words of who has passed it on.
-std::string reason_of(const Error& error);
 wire::Absent absent_node(std::string node, const Error& error);
 
 // When all are. kDisconnected, or the code of those that would say the same if they were asked again.

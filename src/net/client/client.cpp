@@ -1,5 +1,5 @@
 // Requests, and their answers.
-#include "core/base/error_reason.h"
+#include "core/base/refusals.h"
 #include "net/client/reach.h"
 
 #include <algorithm>
@@ -32,7 +32,6 @@ bool fits(const TensorSpec& found, const TensorSpec& expected) {
   return true;
 }
 
-// Nodes of an earlier version answer what newer ones refuse.
 Status check_outputs(const std::optional<OutputKind>& answers, const std::vector<Tensor>& outputs) {
   for (const Tensor& tensor : outputs)
     if (const Status valid = check_tensor_data(view(tensor)); !valid) return Error{ErrorCode::kCorrupt, valid.error().message};
@@ -81,8 +80,8 @@ Result<std::span<std::byte>> ClusterClient::Ticket::buffer_for(std::size_t posit
     return Error{ErrorCode::kCorrupt, "the result is encoded, but results must be raw"};
   const TensorSpec found{(*expected)[position].name, tensor.dtype, tensor.shape};
   if (!fits(found, (*expected)[position]))
-    return Error{ErrorCode::kCorrupt, fmt::format("the result is {}, but the plan expects {}", describe(found),
-                                                  describe((*expected)[position]))};
+    return Error{ErrorCode::kCorrupt,
+                 fmt::format("the result is {}, but the plan expects {}", describe(found), describe((*expected)[position]))};
   answer_.outputs.push_back({found, Buffer(tensor.bytes)});
   return answer_.outputs.back().data.span();
 }
@@ -113,7 +112,7 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
   run.epoch = plan.epoch;
   run.deadline_us = static_cast<std::uint64_t>(
       std::max<std::int64_t>(1, std::chrono::duration_cast<std::chrono::microseconds>(timeout).count()));
-  if (plan.has_expiring_caches()) run.geometry = request.geometry != 0 ? request.geometry : geometry_among(inputs);
+  if (plan.has_caches()) run.geometry = request.geometry != 0 ? request.geometry : geometry_among(inputs);
   std::vector<std::span<const std::byte>> payload;
   for (std::size_t i = 0; i < inputs.size(); ++i) {
     TIDELINE_TRY(auto tensor, wire::raw_tensor(static_cast<std::uint16_t>(i), inputs[i]));
@@ -126,9 +125,9 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
     ticket->answer_.is_other_size = std::max(bytes, planned) - std::min(bytes, planned) > planned / 10;
   }
   TIDELINE_TRY(ticket->peer_, peer(static_cast<std::size_t>(cluster_.source), {deadline, request.cancel}));
-  if (ticket->peer_->knows(wire::kCapHedges)) run.spare_rank = request.spare_rank;
-  if (ticket->peer_->knows(wire::kCapQuantiser)) run.quantiser = request.quantiser;
-  if (ticket->peer_->knows(wire::kCapUrgency)) run.urgency = request.urgency;
+  run.spare_rank = request.spare_rank;
+  run.quantiser = request.quantiser;
+  run.urgency = request.urgency;
   const auto buffer_for = [raw = ticket.get()](std::size_t position, const wire::WireTensor& tensor) {
     return raw->buffer_for(position, tensor);
   };
@@ -138,6 +137,9 @@ Result<std::unique_ptr<ClusterClient::Ticket>> ClusterClient::start(const std::v
 
 Result<RunAnswer> ClusterClient::finish(Ticket& ticket) {
   auto answer = answer_to(ticket);
+  // A node that reports damage, as of an image, has put its name to it.
+  if (!answer && answer.error().code == ErrorCode::kCorrupt && answer.error().node.empty())
+    return with_reason(std::move(answer).error(), ErrorReason::kBadReply);
   if (answer || answer.error().code != ErrorCode::kNotFound) return answer;
   // This request is lost, or run() sends it once more; the next one finds the plan.
   TIDELINE_CHECK_OK(put_back(ticket));
@@ -148,7 +150,7 @@ Result<RunAnswer> ClusterClient::finish(Ticket& ticket) {
 Result<RunAnswer> ClusterClient::answer_to(Ticket& ticket) {
   CallTiming call;
   auto result = ticket.peer_->finish(*ticket.pending_, &call);
-  if (!result) return explain_old_steps(std::move(result).error());
+  if (!result) return std::move(result).error();
   RunAnswer answer = std::move(ticket.answer_);
   answer.latency = Clock::now() - ticket.began_;
   answer.ending = result->ending;

@@ -93,25 +93,24 @@ class ClusterClient {
   // The plan before stays until its last request has ended, and is then forgotten by the nodes. Where both do not fit into a
   // node's memory, the old one goes first; it is put back if the new one does not fit alone either. If a share was
   // refused, the old plan then keeps no larger shares than the new one has asked for.
-  // By `exits` requests may leave early: an answer then says by which, and has that one's outputs. kUnsupported when a node on
-  // the way home from one of them, or from one of `caches`, is too old.
+  // By `exits` requests may leave early: an answer then says by which, and has that one's outputs.
   // `sent`: of an answer that a node keeps so many tensors, the first ones, come home all the same, and fetch() brings the
-  // others. REQUIRES: less than there are, and no output steps. kUnsupported when the node is too old.
+  // others. REQUIRES: less than there are, and no output steps.
   Result<DeployReport> deploy(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                               const Progress& progress, const NodeShares& shares = {}, const std::vector<GatedExit>& exits = {},
                               const std::vector<GatedCache>& caches = {}, std::uint16_t sent = 0);
   // Gives the deployed plan other shares, with one message to each node. False: it has to be deployed again, because a node has
-  // lost it or is too old for this change. After a refusal it keeps no more than before, and no more than `shares`.
+  // lost it. After a refusal it keeps no more than before, and no more than `shares`.
   Result<bool> reserve(const NodeShares& shares, const CancelToken& cancel);
-  // For a client whose successor was refused these shares: it keeps no more than those, and none on a node without accounts.
+  // For a client whose successor was refused these shares: it keeps no more than those.
   // Takes about a second at most.
   void yield_shares(const NodeShares& successor);
   // For a client that has been replaced: frees its shares now, and not after its last request. Takes about a second at most.
   // `may_get_requests`: frames may still be waiting for it. Otherwise an idle client does nothing, since it is about to end.
   void release_shares(bool may_get_requests = false);
   // A plan beside that of deploy(), for requests that ask for it; until the next deploy(). Returns 1, 2 and so on. Segments that
-  // plans have in common are pushed and loaded once. kOverloaded when a node takes no more; kUnsupported when it is too old for
-  // what is staying there. REQUIRES: without output steps where something stays.
+  // plans have in common are pushed and loaded once. kOverloaded when a node takes no more.
+  // REQUIRES: without output steps where something stays.
   Result<std::uint32_t> deploy_beside(const Model& model, const Chain& chain, const Plan& plan, const CancelToken& cancel,
                                       const Progress& progress, DeployReport& report, const Staying& staying = {},
                                       const NodeShares& shares = {});
@@ -122,8 +121,7 @@ class ClusterClient {
   // Only the second: kNotFound when a node has no such segment any more.
   Status deploy(const PlanParts& plan, const CancelToken& cancel);
   Result<std::uint32_t> deploy_beside(const PlanParts& plan, const CancelToken& cancel);
-  // Stages for that node alone, beside its plans, which others call; later plans of this client take their place. kUnsupported
-  // when the node is too old for them.
+  // Stages for that node alone, beside its plans, which others call; later plans of this client take their place.
   Status install_at(std::size_t node, const std::vector<wire::ProgramStage>& stages, const Patience& patience);
   // `inputs` in the order of cut 0. kInvalidArgument unless a plan is deployed and they fit it; kCorrupt when the result is not
   // what the plan ends with. A plan that a node has lost, because it was started anew or this caller was silent for long, is
@@ -173,11 +171,6 @@ class ClusterClient {
     Peer::Path via;
     std::vector<std::size_t> hops;
     std::size_t destination() const { return hops.empty() ? peer : hops.back(); }
-    // Its end, which begins by calling the node that is `skipped` hops further. REQUIRES: there is one.
-    Way from(std::size_t skipped) const {
-      const auto count = static_cast<std::ptrdiff_t>(skipped);
-      return {hops[skipped - 1], {via.begin() + count, via.end()}, {hops.begin() + count, hops.end()}};
-    }
   };
   // A plan on the nodes.
   struct Deployed {
@@ -199,7 +192,7 @@ class ClusterClient {
     std::string variant;                           // as Plan has it
     Bytes planned_input_bytes = 0;                 // of a model whose work depends on the size of its input; otherwise 0
 
-    bool has_expiring_caches() const;
+    bool has_caches() const;
     // Whether the outputs are those of the ending that the answer names; they then have its names.
     Status settle(RunAnswer& came) const;
     std::size_t running = 0;     // guarded by mutex_
@@ -211,23 +204,16 @@ class ClusterClient {
   CancelToken::Watch wake_on_cancel(const Patience& patience);
   // `way`, continued over a link from its destination.
   Way extended(Way way, const Link& link) const;
-  // Straight to a node that has an address of its own for us and answers there, otherwise along `route`; from the last node on
-  // it that is too old to pass messages on, the one behind it is called at its own address.
-  Result<Way> way_to(const Way& route, const Patience& patience);
-  // The end of the way that does not lead through a node known to be too old for that.
-  Way without_old(Way way);
+  // Straight to a node that has an address of its own for us and answers there, otherwise along `route`.
+  Way way_to(const Way& route, const Patience& patience);
   // Calls `call` with the peer of the way, and once more when that turns out to be dead.
   template <class Call>
   auto manage(const Way& way, const Patience& patience, Call call) -> decltype(call(std::declval<Peer&>(), way.via));
-  // The same by the way to the node, and once more by another when a node on it turns out to be too old to pass messages on.
+  // The same by the way to the node.
   template <class Call>
   auto reach(const Way& route, const Patience& patience, Call call)
       -> decltype(call(std::declval<Peer&>(), std::declval<const Peer::Path&>()));
-  // Whether one of the nodes that pass messages on along the way is too old for that. Asks each of them once, at its own address.
-  bool finds_old(const Way& way, const Patience& patience);
-  // The node's part of a program, said in words that it knows.
-  Status install_part(const Peer::Path& via, Peer& target, const Deployed& deployed, const Deployed::Part& part,
-                      const Patience& patience);
+  Status install(const Way& way, const wire::InstallProgram& program, const Patience& patience);
   Status install(const Deployed& deployed, const Patience& patience);
   // push(), and how many bytes were missing there. An upload resumes after a short outage.
   Result<Bytes> bring(const Way& route, const Sha256& hash, const ByteSource& bytes, const CancelToken& cancel,
@@ -243,16 +229,12 @@ class ClusterClient {
   // Installs it, and gives later requests to it.
   Status take_over(const std::shared_ptr<Deployed>& next, const Patience& patience);
   class Turn;
-  // These four are in reservation.cpp, and need the plan's turn. What a node without accounts is told:
-  enum class OnOldNodes : std::uint8_t { kExactly, kNearest, kNothing };
+  // These three are in reservation.cpp, and need the plan's turn.
   using StageShare = std::function<wire::Share(const wire::ProgramStage&)>;
-  Status send_shares(std::uint64_t epoch, Deployed::Part& part, const StageShare& share, OnOldNodes rule,
-                     const Patience& patience);
-  // The adapter for such nodes. `wanted` becomes what the node has.
-  Status install_shares(const Deployed::Part& part, wire::Reserve& wanted, OnOldNodes rule, const Patience& patience);
+  Status send_shares(std::uint64_t epoch, Deployed::Part& part, const StageShare& share, bool is_limit, const Patience& patience);
   Result<bool> change_shares(Deployed& plan, const NodeShares& shares, const Patience& patience);
   // No stage keeps more than `most`. `is_replaced`: by a plan of this session that has those shares, and must keep them.
-  void limit_shares(Deployed& plan, const NodeShares& most, OnOldNodes rule, bool is_replaced = false);
+  void limit_shares(Deployed& plan, const NodeShares& most, bool is_replaced = false);
   NodeShares shares_in(const Deployed& plan);
   Result<RunAnswer> answer_to(Ticket& ticket);
   // Installs the ticket's plan again, unless another request has done so since, or a later plan has taken over.
@@ -285,9 +267,6 @@ class ClusterClient {
   std::vector<Slot> peers_ TIDELINE_GUARDED_BY(mutex_);
   // By node: it has an address that none of its neighbours uses, and has not been silent there yet.
   std::vector<bool> has_own_address_ TIDELINE_GUARDED_BY(mutex_);
-  // By node: whether it passes messages on, as its HELLO to us says. One that cannot be asked is taken for one that does.
-  enum class PassesOn : std::uint8_t { kUnknown, kYes, kNo };
-  std::vector<PassesOn> passes_on_ TIDELINE_GUARDED_BY(mutex_);
 };
 
 class ClusterClient::Ticket {

@@ -164,14 +164,10 @@ void ControlLink::detach(Session& session) {
     const MutexLock lock(mutex_);
     if (sessions_.erase(&session) == 0) return;
   }
-  if (is_shared())
-    send(0, wire::SessionControl{SessionAction::kDetach, session.id()});
-  else
-    end();
+  send(0, wire::SessionControl{SessionAction::kDetach, session.id()});
 }
 
 void ControlLink::cancel(const wire::SessionId& session, std::uint64_t request_id) {
-  if (!is_shared()) return send(request_id, wire::Cancel{});
   send(request_id, wire::SessionControl{SessionAction::kCancel, session});
   // Requests that are all cancelled early would otherwise hide a frozen node.
   check();
@@ -236,7 +232,7 @@ bool ControlLink::tick() {
   for (Session* session : sessions_) session->on_tick(now);
   // A response that comes within one period needs no heartbeat.
   const Nanos pause = limits::kHeartbeatPeriod - (waiting_ > 0 ? now - waiting_since_.load() : Nanos(0));
-  if (!is_check_due_.exchange(false) && is_shared() && now < idle_heartbeat_at_ && pause > Nanos(0)) return again_in(pause);
+  if (!is_check_due_.exchange(false) && now < idle_heartbeat_at_ && pause > Nanos(0)) return again_in(pause);
   const std::uint64_t id = ++last_id_;
   idle_heartbeat_at_ = now + wire::kIdleHeartbeatPeriod;
   heartbeat_.emplace(Heartbeat{id, Silence(channel_->connection(), limits::kHeartbeatPeriod, limits::kHeartbeatsMissedMax, 0)});

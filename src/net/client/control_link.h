@@ -1,6 +1,6 @@
 // ControlLink: a CONTROL connection to a node, with its heartbeat. All sessions that reach the node over one transport and for
-// one originator share it. Heartbeats have their full rate only while responses are awaited and none arrives. A node without
-// wire::kCapSharedControl gets a link for each session, always at the full rate. Thread-safe.
+// one originator share it. Heartbeats have their full rate only while responses are awaited and none arrives.
+// Thread-safe.
 //
 // The links of a transport share a few threads. Only a connection without a descriptor needs a reader of its own.
 #pragma once
@@ -44,12 +44,11 @@ class ControlLink {
   ControlLink& operator=(const ControlLink&) = delete;
 
   std::uint64_t capabilities() const { return capabilities_; }
-  bool is_shared() const { return (capabilities_ & wire::kCapSharedControl) != 0; }
   bool has_ended() const { return ended_.cancelled() || channel_->connection().ended(); }
 
-  // One round trip. The node refuses what it would refuse in HELLO. REQUIRES: is_shared().
+  // One round trip. The node refuses what it would refuse in HELLO.
   Status attach(Session& session, const Patience& patience);
-  // One round trip. REQUIRES: the node has wire::kCapAccounts.
+  // One round trip.
   Status reserve(const wire::Reserve& request, const Patience& patience);
   // Ends the session at the node. Does nothing the second time.
   void detach(Session& session);

@@ -7,18 +7,14 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_kinds.h"
 #include "core/base/keyed_log_limit.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/refusals.h"
 #include "core/base/units.h"
 #include "net/client/control_link.h"
-#include "net/client/stage_cache.h"
 #include "net/trust/names.h"
-#include "net/wire/cache_rule.h"
-#include "net/wire/compact_frame.h"
-#include "net/wire/piece_messages.h"
-#include "net/wire/stream_changes.h"
 
 namespace tideline {
 namespace {
@@ -27,36 +23,22 @@ using Clock = std::chrono::steady_clock;
 
 // Management connections are closed so long after a deployment's last message.
 constexpr std::chrono::milliseconds kDeploymentLinger{500};
+constexpr std::string_view kCheckAddresses = "check the addresses in the cluster file";
 
 bool ends_deployment(wire::FrameType type) {
-  return type == wire::FrameType::kInstall || type == wire::FrameType::kInstallProgram || type == wire::FrameType::kUninstall;
+  return type == wire::FrameType::kInstallProgram || type == wire::FrameType::kUninstall;
 }
 
 Error interrupted() { return {ErrorCode::kCancelled, "interrupted"}; }
 
-// What a peer that does not know the type cannot be used for.
-std::string_view what_for(wire::FrameType type) {
-  switch (type) {
-    case wire::FrameType::kForward: return "to forward messages to other nodes";
-    case wire::FrameType::kGetAnswer: return "to store results";
-    case wire::FrameType::kFetchModel: return "to fetch models";
-    case wire::FrameType::kMeasureModel:
-    case wire::FrameType::kGetProfile: return "to measure models";
-    case wire::FrameType::kStartStream:
-    case wire::FrameType::kEndStream:
-    case wire::FrameType::kReadStreams: return "to read cameras";
-    default: return "for this plan";
-  }
-}
-
 Status check_node(const trust::Identity& proven, const PeerOptions& options) {
   if (proven.role == trust::Role::kNode && (options.peer_name.empty() || trust::is_valid_for(proven, options.peer_name)))
     return {};
-  return Error{
-      ErrorCode::kUnauthenticated,
-      fmt::format("expected the certificate of node '{}', found that of {} '{}'; check the addresses in the cluster file",
-                  options.peer_name, to_string(proven.role), proven.name),
-      ErrorReason::kWrongCertificate};
+  return with_fix({ErrorCode::kUnauthenticated,
+                   fmt::format("expected the certificate of node '{}', found that of {} '{}'", options.peer_name,
+                               to_string(proven.role), proven.name),
+                   ErrorReason::kWrongCertificate},
+                  kCheckAddresses);
 }
 
 // While it lives, whoever waits on the channel is woken when the caller gives up.
@@ -141,7 +123,6 @@ Status Peer::join_link(const Patience& patience) {
   }
   TIDELINE_TRY(auto channel, open(wire::ConnectionKind::kControl, soon));
   TIDELINE_TRY(control_, ControlLink::start(std::move(channel), capabilities_, *member_, links.threads()));
-  if (!control_->is_shared()) return {};
   // Sessions do not wait for each other to connect. The link that was ready first stays.
   const auto first = links.find_or_add(options_, control_);
   if (first != control_ && first->attach(*member_, patience)) std::exchange(control_, first)->detach(*member_);
@@ -162,28 +143,30 @@ Peer::Waiting Peer::begin_wait() {
 void Peer::has_responded() { control_->has_responded(); }
 
 Error Peer::explain(Error error) const {
-  if (error.reason == ErrorReason::kPeerFailed || error.reason == ErrorReason::kShed) return error;
-  if (error.code == ErrorCode::kCorrupt) return with_node(std::move(error), name_);
-  const auto failed = [&](std::string message) {
-    return with_node({error.code, std::move(message), ErrorReason::kPeerFailed, error.node}, name_);
-  };
-  if (options_.hide_address) {
-    if (error.code == ErrorCode::kDisconnected)
-      return failed(fmt::format("node '{}' is offline or cannot be reached", name_));
-    if (error.code == ErrorCode::kDeadlineExceeded)
-      return failed(fmt::format("node '{}' did not respond before the deadline", name_));
-    // What another node has reported begins with its name and has no address.
-    if (error.code == ErrorCode::kUnauthenticated && error.reason != ErrorReason::kReportedByNode) {
+  if (!error.node.empty()) return error;
+  const auto blamed = [&](Error failure) { return with_node(std::move(failure), name_); };
+  if (error.code == ErrorCode::kCorrupt)
+    return blamed(with_context(with_reason(std::move(error), ErrorReason::kBadReply), fmt::format("node '{}'", name_)));
+  if (!options_.hide_address) {
+    if (!is_unreachable(error)) return error;
+    return blamed(with_context(std::move(error), fmt::format("node '{}' at {}", name_, to_string(options_.address))));
+  }
+  const std::string& own = options_.own_name;
+  switch (error.code) {
+    case ErrorCode::kDisconnected:
+      return blamed({error.code, fmt::format("node '{}' is offline or cannot be reached from '{}'", name_, own)});
+    case ErrorCode::kDeadlineExceeded:
+      if (error.reason == ErrorReason::kShed) return error;
+      return blamed({error.code, fmt::format("node '{}' did not respond to '{}' before the deadline", name_, own)});
+    case ErrorCode::kUnauthenticated: {
       static KeyedLogLimit failures;
       failures.log(name_, LogLevel::kWarning, fmt::format("next node '{}': {}", name_, error.message));
-      return failed(fmt::format("node '{}' and '{}' failed to authenticate each other; see the log of '{}'", name_,
-                                options_.own_name, options_.own_name));
+      return blamed(
+          with_fix({error.code, fmt::format("node '{}' and '{}' failed to authenticate each other", name_, own), error.reason},
+                   fmt::format("see the log of '{}'", own)));
     }
-    return error;
+    default: return error;
   }
-  if (error.code == ErrorCode::kDisconnected || error.code == ErrorCode::kDeadlineExceeded)
-    return failed(fmt::format("node '{}' at {}: {}", name_, to_string(options_.address), error.message));
-  return error;
 }
 
 Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Patience& patience) {
@@ -193,22 +176,21 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   auto channel = std::make_unique<Channel>(std::move(connection));
   const EndsWith ending(*channel, patience);
   wire::Hello hello;
-  hello.capabilities |= wire::kCapSharedCaches | wire::kCapHealth | wire::kCapStreamVariants | wire::kCapTaskPrograms;
   hello.role = options_.role;
-  hello.capabilities |= wire::kCapSharedControl | wire::kCapCompactFrames | wire::kCapUrgency;
   hello.kind = kind;
   hello.session = options_.session;
   hello.name = options_.own_name;
   hello.message = options_.on_behalf_of;
-  hello.capabilities |= wire::kCapDenials | wire::kCapHedges | wire::kCapQuietPolls | wire::kCapLoad;
   const auto theirs = channel->greet(hello, patience.deadline);
   if (!theirs) return patience.cancelled() ? interrupted() : theirs.error();
   if (kind == wire::ConnectionKind::kControl) capabilities_ = theirs->capabilities;
   channel->connection().rely_on_heartbeats();
   if (!options_.peer_name.empty() && theirs->name != options_.peer_name)
-    return Error{ErrorCode::kNotFound,
-                 fmt::format("expected node '{}' at {}, found '{}'; check the addresses in the cluster file",
-                             options_.peer_name, to_string(options_.address), theirs->name)};
+    return with_fix(
+        {ErrorCode::kNotFound,
+         fmt::format("expected node '{}' at {}, found '{}'", options_.peer_name, to_string(options_.address), theirs->name),
+         ErrorReason::kWrongAddress},
+        kCheckAddresses);
   return channel;
 }
 
@@ -286,7 +268,6 @@ Result<Peer::Answer> Peer::relay(wire::FrameType type, std::span<const std::byte
 
 Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpose, std::span<const std::byte> meta,
                                     ConstPieces payload, const Patience& patience) {
-  if (!knows(wire::capabilities_for(type))) return node_too_old(name_, fmt::format("{}; update it", what_for(type)));
   const SteadyTime deadline = patience.deadline;
   const bool may_be_held = purpose == wire::FrameType::kWatchStatus || purpose == wire::FrameType::kReadStreams;
   const Waiting waiting = may_be_held ? nullptr : begin_wait();
@@ -308,7 +289,7 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
     }
     Answer made{frame->header.type, {frame->meta.begin(), frame->meta.end()}, {}};
     if (frame->header.payload_bytes > limits::kPingPayloadBytesMax)
-      return Error{ErrorCode::kCorrupt, fmt::format("node '{}' sent more data than requested", name_)};
+      return Error{ErrorCode::kCorrupt, "it sent more data than requested"};
     if (frame->header.payload_bytes > 0) {
       made.payload = Buffer(frame->header.payload_bytes);
       const std::span<std::byte> pieces[] = {made.payload.span()};
@@ -316,8 +297,7 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
     }
     // An ERROR with id 0 is about the connection, and ends it.
     if (frame->header.request_id != id && made.type == wire::FrameType::kError) return made;
-    if (frame->header.request_id != id)
-      return Error{ErrorCode::kCorrupt, fmt::format("node '{}' responded to an unknown request", name_)};
+    if (frame->header.request_id != id) return Error{ErrorCode::kCorrupt, "it responded to an unknown request"};
     connection.broken = false;
     const std::lock_guard lock(mutex_);
     close_idle_at_ = ends_deployment(purpose) ? deadline_in(kDeploymentLinger) : kNoDeadline;
@@ -329,10 +309,6 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
 }
 
 Result<Peer::Answer> Peer::relay(const wire::Forward& forward, ConstPieces payload, const Patience& patience) {
-  // Who does not know these messages does not pass them on either.
-  if (!knows(wire::capabilities_for(forward.inner) &
-             (wire::kCapMeasures | wire::kCapSharedControl | wire::kCapPieces | wire::kCapFetch)))
-    return node_too_old(name_, fmt::format("{}; update it", what_for(forward.inner)));
   std::vector<std::byte> meta;
   TIDELINE_CHECK_OK(wire::encode(forward, meta));
   return exchange(wire::FrameType::kForward, forward.inner, meta, payload, patience);
@@ -347,7 +323,8 @@ Result<Message> Peer::ask(const Question& question, ConstPieces payload, const P
                                           : relay(wire::Forward{via, Question::kType, meta}, payload, patience));
   const Frame frame{{.type = answer.type, .payload_bytes = answer.payload.size()}, answer.meta};
   auto message = decode<Message>(frame);
-  if (message && answered != nullptr) *answered = std::move(answer.payload);
+  if (!message) return via.empty() ? explain(std::move(message).error()) : std::move(message).error();
+  if (answered != nullptr) *answered = std::move(answer.payload);
   return message;
 }
 
@@ -358,10 +335,8 @@ Result<std::vector<wire::SegmentsMissing::Entry>> Peer::missing_segments(const s
 }
 
 Result<Peer::Measured> Peer::measure(const wire::MeasureModel& question, const Patience& patience, const Path& via) {
-  wire::MeasureModel known = question;
-  known.wants_speeds = question.wants_speeds && via.empty() && knows(wire::kCapCoreSpeeds);
   Measured measured;
-  TIDELINE_TRY(measured.piece, ask<wire::ProfilePiece>(known, {}, patience, via, &measured.bytes));
+  TIDELINE_TRY(measured.piece, ask<wire::ProfilePiece>(question, {}, patience, via, &measured.bytes));
   return measured;
 }
 
@@ -371,16 +346,11 @@ Result<Peer::Measured> Peer::profile(const wire::GetProfile& question, const Pat
   return measured;
 }
 
-Result<wire::Installed> Peer::install(const wire::Install& install, const Patience& patience, const Path& via) {
-  return ask<wire::Installed>(install, {}, patience, via);
-}
-
 Result<wire::ProgramInstalled> Peer::install(const wire::InstallProgram& program, const Patience& patience, const Path& via) {
   return ask<wire::ProgramInstalled>(program, {}, patience, via);
 }
 
 Status Peer::reserve(wire::Reserve request, const Patience& patience) {
-  if (!knows(wire::kCapAccounts)) return node_too_old(name_, "to change a reservation; update it");
   request.session = options_.session;
   const Status reserved = control_->reserve(request, patience);
   return reserved ? reserved : explain(reserved.error());
@@ -406,8 +376,7 @@ Result<std::vector<Tensor>> Peer::answer(std::uint64_t receipt, const Patience& 
   do {
     Buffer piece;
     TIDELINE_TRY(const auto told, ask<wire::AnswerPiece>(wire::GetAnswer{receipt, done}, {}, patience, via, &piece));
-    const Error strange{ErrorCode::kCorrupt,
-                        fmt::format("node '{}' switched to a different result during the transfer", name_)};
+    const Error strange{ErrorCode::kCorrupt, fmt::format("node '{}' switched to a different result during the transfer", name_)};
     if (told.offset != done) return strange;
     if (done == 0) {
       for (const wire::WireTensor& tensor : told.tensors) {
@@ -434,19 +403,6 @@ Result<std::vector<Tensor>> Peer::answer(std::uint64_t receipt, const Patience& 
 }
 
 Status Peer::start_stream(const wire::StartStream& stream, ConstPieces inputs, const Patience& patience) {
-  if (!stream.sinks.empty() && !knows(wire::kCapStreamSinks))
-    return node_too_old(name_, "to publish events itself: update it, or remove `node_sink`");
-  if (!(stream.endings.empty() && stream.gates.empty()) && !knows(wire::kCapStreamGates))
-    return node_too_old(name_, "to apply gates to its cameras");
-  if (needs_sharing(stream) && !knows(wire::kCapSharedCaches)) return node_too_old(name_, "for a shared cache; update it");
-  if (needs_expiry(stream) && !knows(wire::kCapExpiry)) return node_too_old(name_, "to expire repeated results; update it");
-  if (stream.moment_age_ms > 0 && !asks_others()) return node_too_old(name_, "to supervise a group of devices");
-  if (!stream.fallback_parts.empty() && !knows(wire::kCapStreamFallback))
-    return node_too_old(name_, "for a fall-back plan; update it");
-  if (!(stream.variant.empty() && stream.fallback_variant.empty()) && !knows(wire::kCapStreamVariants))
-    return node_too_old(name_, "to run a variant on its cameras; update it");
-  if (needs_result_types(stream) && !knows(wire::kCapResultTypes))
-    return start_stream(without_result_types(stream, name_), inputs, patience);
   const auto started = ask<wire::StreamNews>(stream, inputs, patience, {});
   return started ? Status() : started.error();
 }
@@ -489,14 +445,14 @@ Peer::Pending::~Pending() {
   if (line_ && line_->abandon(call_)) peer_.send_cancel(call_->id);
 }
 
-Result<Peer::Line> Peer::open_line(const Patience& patience) {
+Result<std::unique_ptr<Channel>> Peer::open_line(const Patience& patience) {
   if (!still_there()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
   auto opened = open_data(patience);
   if (!opened) return explain(std::move(opened).error());
   const std::lock_guard lock(mutex_);
   if (!alive()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
   open_.push_back(opened->get());
-  return Line{std::move(*opened), flows()};
+  return opened;
 }
 
 void Peer::forget(Channel& channel) {
@@ -516,9 +472,9 @@ Result<Peer::Runs> Peer::run_line(const Patience& patience, const RunLine* not_t
     if (!alive()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
     if (run_line_ && run_line_.get() != not_this && !run_line_->ended()) return Runs{run_line_, true};
   }
-  TIDELINE_TRY(Line line, open_line(patience));
+  TIDELINE_TRY(auto channel, open_line(patience));
   // Forgotten when the last call on it is over.
-  std::shared_ptr<RunLine> made(new RunLine(std::move(line.channel), line.flow, name_), [this](RunLine* gone) {
+  std::shared_ptr<RunLine> made(new RunLine(std::move(channel), name_), [this](RunLine* gone) {
     forget(gone->channel());
     delete gone;
   });

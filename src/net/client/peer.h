@@ -61,9 +61,6 @@ struct Patience {
 // For a request that must also be sent after a cancellation, or whose caller has no token.
 Patience uncancellable(SteadyTime deadline);
 
-// What a peer must know to read these stages.
-std::uint64_t capabilities_for(const std::vector<wire::ProgramStage>& stages);
-
 class Peer {
  public:
   // The first connection to a node may take limits::kConnectTimeout. Further sessions and connections may take up to
@@ -88,14 +85,13 @@ class Peer {
   Status push_segment(const Sha256& hash, const ByteSource& bytes, std::uint64_t from_byte, const CancelToken& cancel,
                       const std::function<void(std::uint64_t)>& progress, const Path& via = {},
                       const std::vector<ByteRange>& tensors = {});
-  Result<wire::Installed> install(const wire::Install& install, const Patience& patience, const Path& via = {});
   Result<wire::ProgramInstalled> install(const wire::InstallProgram& program, const Patience& patience, const Path& via = {});
-  // For this session, and without a new connection. kUnsupported if a node on the path is too old.
+  // For this session, and without a new connection.
   Status reserve(wire::Reserve request, const Patience& patience);
   // Forgets the session's stages there up to and with `epoch`.
   Result<wire::Uninstalled> uninstall(std::uint64_t epoch, const Patience& patience, const Path& via = {});
   Result<wire::NodeStatus> status(const Patience& patience, const Path& via = {});
-  // The same as a long poll: the node responds when its status changes, or after `hold`. kUnsupported if a node is too old.
+  // The same as a long poll: the node responds when its status changes, or after `hold`.
   Result<wire::NodeStatus> watch_status(std::chrono::milliseconds hold, const Patience& patience, const Path& via = {});
   // The tensors of an answer that it keeps, without their names.
   Result<std::vector<Tensor>> answer(std::uint64_t receipt, const Patience& patience, const Path& via = {});
@@ -106,7 +102,7 @@ class Peer {
   };
   Result<Measured> measure(const wire::MeasureModel& question, const Patience& patience, const Path& via = {});
   Result<Measured> profile(const wire::GetProfile& question, const Patience& patience, const Path& via = {});
-  // Of streams that it keeps up by itself (net/wire/stream_messages.h); kUnsupported when it is too old for them.
+  // Of streams that it keeps up by itself (net/wire/stream_messages.h).
   Status start_stream(const wire::StartStream& stream, ConstPieces inputs, const Patience& patience);
   Status end_stream(const wire::EndStream& stream, const Patience& patience);
   struct StreamReading {
@@ -120,27 +116,8 @@ class Peer {
   };
   // On a data connection of its own: `payload_bytes` there, `reply_bytes` back; each at most limits::kPingPayloadBytesMax.
   Result<PingReport> ping(std::uint64_t payload_bytes, std::uint64_t reply_bytes, const Patience& patience, const Path& via = {});
-  bool knows(std::uint64_t capabilities) const { return (capabilities_ & capabilities) == capabilities; }
-  // Whether it knows programs, credits and forwarding.
-  bool flows() const { return knows(wire::kCapFlow); }
-  // Whether its stages may have shares.
-  bool knows_shares() const { return knows(wire::kCapShares); }
-  // Whether its stages may keep answers.
-  bool keeps_answers() const { return knows(wire::kCapAnswers); }
-  // Whether they may keep a part of one, and send the rest.
-  bool keeps_parts() const { return knows(wire::kCapParts); }
-  // Whether they may read what the node keeps.
-  bool recalls() const { return knows(wire::kCapRecalls); }
-  // Whether a stage may read or make more than limits::kFrameTensorsAlways.
-  bool takes_many_tensors() const { return knows(wire::kCapManyTensors); }
-  // Whether its stages may have gates, and answers may come by them.
-  bool knows_gates() const { return knows(wire::kCapGates); }
-  // Whether its stages may repeat answers, and say so.
-  bool knows_caches() const { return knows(wire::kCapCaches); }
-  // Whether its stages may ask several nodes at once.
-  bool asks_others() const { return knows(wire::kCapAsks); }
-  // Whether its stages may have codecs.
-  bool knows_codecs() const { return knows(wire::kCapCodecs); }
+  bool hosts_streams() const { return (capabilities_ & wire::kCapStreams) != 0; }
+  bool is_dealer() const { return (capabilities_ & wire::kCapDealer) != 0; }
 
   // One request. The result's tensors go straight into the buffers that `buffer_for` gives. At cancellation the peer is told, and
   // the call returns kCancelled when it has answered, or after a short grace. Many may run at once.
@@ -160,11 +137,7 @@ class Peer {
 
   // For a node that calls on (node/daemon/call_line.h): a data connection of its own, ended with the peer; what goes over it, so
   // that heartbeats may wait behind it; and a frame passed on as it is.
-  struct Line {
-    std::unique_ptr<Channel> channel;
-    bool flow = false;
-  };
-  Result<Line> open_line(const Patience& patience);
+  Result<std::unique_ptr<Channel>> open_line(const Patience& patience);
   void forget(Channel& channel);
   void send_cancel(std::uint64_t request_id);
   // While one lives a response is awaited, and heartbeats have their full rate. The peer must outlive it.
@@ -175,13 +148,13 @@ class Peer {
   Waiting begin_wait();
   // A response has arrived on a line.
   void has_responded();
+  // A failure of a connection to this peer, with its name. An error that blames a node already stays as it is.
   Error explain(Error error) const;
   struct Answer {
     wire::FrameType type = wire::FrameType::kError;
     std::vector<std::byte> meta;
     Buffer payload;
   };
-  // kUnsupported for what the peer does not know: it would end the connection.
   Result<Answer> relay(wire::FrameType type, std::span<const std::byte> meta, ConstPieces payload, const Patience& patience);
   Result<Answer> relay(const wire::Forward& forward, ConstPieces payload, const Patience& patience);
   // Ends all its connections; it is dead then.

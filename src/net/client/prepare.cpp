@@ -14,7 +14,6 @@
 #include "net/client/shared_results.h"
 #include "net/client/stage_cache.h"
 #include "net/client/uploads.h"
-#include "net/wire/cache_rule.h"
 #include "net/wire/string_tensors.h"
 #include "planning/plan/program.h"
 
@@ -85,7 +84,6 @@ class ClusterClient::Preparation {
     for (const GatedExit& exit : exits_) next_->endings.push_back(exit.chain->cuts.back().tensors);
     std::map<std::string, std::size_t> parts;
     const std::vector<Way> ways = ways_of(program);
-    TIDELINE_CHECK_OK(check_string_support(ways));
     for (const ProgramStage& stage : program.stages) {
       next_->roots.push_back(stage.from == ProgramStage::From::kAnswer ? next_->roots[stage.after] : stage.id);
       // lower() knows them all.
@@ -120,11 +118,7 @@ class ClusterClient::Preparation {
         told.next_node = stage.next_node;
         told.next_address = to_string(client_.address_over(client_.cluster_.links[stage.link]));
         told.early_answers = early_answers(program, stage);
-        const std::vector<GatedCache> behind = caches_behind(program, caches_, stage);
-        told.hears_caches = !behind.empty();
-        told.relays_sharing = has_shared(behind);
-        told.relays_ages =
-            told.hears_caches && std::ranges::any_of(caches_, [](const GatedCache& cache) { return cache.max_age_ms > 0; });
+        told.hears_caches = !caches_behind(program, caches_, stage).empty();
       }
       if (stage.blocks || !stage.caches.empty()) TIDELINE_CHECK_OK(place_blocks(at, program, stage, told));
       if (!told.segment && told.gates.empty() && codec_in == codec_out) told.codec_out = told.codec_in;
@@ -161,21 +155,6 @@ class ClusterClient::Preparation {
     return ways;
   }
 
-  // A node behind others does not show its capabilities; explain_old_steps() explains its refusal.
-  Status check_string_support(const std::vector<Way>& ways) {
-    const auto has_strings = [](const Cut& cut) {
-      return std::ranges::count(cut.tensors, DType::kString, &TensorSpec::dtype) > 0;
-    };
-    if (!has_strings(chain_.cuts.front()) && !has_strings(chain_.cuts.back())) return {};
-    for (const Way& way : ways)
-      TIDELINE_CHECK_OK(client_.reach(way, {kNoDeadline, cancel_}, [&](Peer& target, const Peer::Path& via) -> Status {
-        if (!via.empty() || target.knows(wire::kCapStrings)) return {};
-        return node_too_old(client_.cluster_.nodes[way.destination()].name,
-                            "for a model with string inputs or outputs; update it");
-      }));
-    return {};
-  }
-
   // Between the gates and behind the last of them.
   Status place_blocks(const Way& at, const Program& program, const ProgramStage& stage, wire::ProgramStage& told) {
     const std::uint32_t answered = cut_behind(program, answering_stage(program, stage));
@@ -194,7 +173,6 @@ class ClusterClient::Preparation {
         TIDELINE_CHECK_OK(up_to(caches_[*cache].after, gate.before));
         gate.tensors = names_of(chain_.cuts[caches_[*cache].after]);
         gate.cache = stage_cache_of(caches_[*cache], chain_, chain_.cuts[answered], exits_);
-        if (gate.cache->distance > 0) gate.cache->same_by |= wire::kNeedsMagnitude;
         gate.cache->number = static_cast<std::uint8_t>(*cache);
         if (const GatedCache& own = caches_[*cache]; !own.shared.empty())
           gate.cache->shared = wire::SharedCache{own.shared, shared_results_id(program, shape_, stage, *cache), own.member};

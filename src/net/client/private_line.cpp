@@ -11,14 +11,13 @@ namespace tideline {
 
 Result<std::unique_ptr<PrivateLine>> PrivateLine::open(std::shared_ptr<Peer> peer, Role role, const Patience& patience) {
   const auto refusal = [name = peer->name()](std::string_view reason) {
-    return Error{ErrorCode::kUnsupported, fmt::format("node '{}' {}", name, reason)};
+    return Error{ErrorCode::kUnsupported, fmt::format("node '{}' {}", name, reason), ErrorReason::kMissingFeature, name};
   };
-  if (!peer->knows(wire::kCapPrivate)) return node_too_old(peer->name(), "for private inference; update it");
-  const bool is_dealer = peer->knows(wire::kCapDealer);
+  const bool is_dealer = peer->is_dealer();
   if (role == Role::kDealer && !is_dealer) return refusal("is no dealer: start it with `tideline node --dealer`");
   if (role == Role::kServer && is_dealer) return refusal("is a dealer, which must see no weights: use another node as server");
-  TIDELINE_TRY(Peer::Line opened, peer->open_line(patience));
-  std::unique_ptr<PrivateLine> line(new PrivateLine(std::move(peer), std::move(opened.channel)));
+  TIDELINE_TRY(auto channel, peer->open_line(patience));
+  std::unique_ptr<PrivateLine> line(new PrivateLine(std::move(peer), std::move(channel)));
   const trust::Identity* const proven = line->channel_->connection().identity();
   if (role == Role::kDealer && proven != nullptr && trust::is_shared(*proven))
     return refusal("has a certificate that is valid for every node; a dealer needs its own");
@@ -45,8 +44,8 @@ Result<std::string> PrivateLine::exchange(wire::FrameType type, wire::FrameType 
     frame = channel_->receive(patience.deadline);
   if (!frame) return failure(frame.error());
   if (frame->header.type == wire::FrameType::kError) {
-    TIDELINE_TRY(const auto error, wire::decode<wire::ErrorMessage>(frame->meta, frame->header.payload_bytes));
-    return wire::to_error(error);
+    TIDELINE_TRY(auto message, wire::decode<wire::ErrorMessage>(frame->meta, frame->header.payload_bytes));
+    return std::move(message.error);
   }
   if (frame->header.type != reply_type || frame->header.request_id != last_id_ || frame->header.payload_bytes != reply_bytes)
     return Error{ErrorCode::kCorrupt, fmt::format("node '{}' sent {} with {} bytes instead of {} with {}", peer_->name(),

@@ -19,7 +19,7 @@ namespace tideline {
 class PrivateLine {
  public:
   enum class Role { kServer, kDealer };
-  // kUnsupported names a node that is too old or cannot take that role.
+  // kUnsupported names a node that cannot take that role.
   static Result<std::unique_ptr<PrivateLine>> open(std::shared_ptr<Peer> peer, Role role, const Patience& patience);
   ~PrivateLine();
   PrivateLine(const PrivateLine&) = delete;

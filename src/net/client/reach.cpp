@@ -43,8 +43,7 @@ ClusterClient::ClusterClient(Transport& transport, const Cluster& cluster, Nanos
       ways_(cluster.nodes.size()),
       session_(wire::new_session_in(account_.id)),
       peers_(cluster.nodes.size()),
-      has_own_address_(cluster.nodes.size(), false),
-      passes_on_(cluster.nodes.size(), PassesOn::kUnknown) {
+      has_own_address_(cluster.nodes.size(), false) {
   for (std::size_t node = 0; node < ways_.size(); ++node) ways_[node].peer = node;
   const auto routes = routes_of(cluster_);
   if (!routes) return;
@@ -68,7 +67,7 @@ ClusterClient::ClusterClient(Transport& transport, const Cluster& cluster, Nanos
 
 ClusterClient::~ClusterClient() = default;
 
-Result<ClusterClient::Way> ClusterClient::way_to(const Way& route, const Patience& patience) {
+ClusterClient::Way ClusterClient::way_to(const Way& route, const Patience& patience) {
   const std::size_t node = route.destination();
   bool try_own = false;
   {
@@ -82,26 +81,7 @@ Result<ClusterClient::Way> ClusterClient::way_to(const Way& route, const Patienc
     const MutexLock lock(mutex_);
     has_own_address_[node] = false;
   }
-  Way way = without_old(route);
-  while (!way.via.empty()) {
-    const auto first = peer(way.peer, patience);
-    if (!first && way.peer == route.peer) return first.error();
-    // Behind an old node the caller reaches each by itself: one that is down hides nobody.
-    Way rest = first ? without_old(way) : way.from(1);
-    if (rest.peer == way.peer) break;
-    way = std::move(rest);
-  }
-  return way;
-}
-
-ClusterClient::Way ClusterClient::without_old(Way way) {
-  std::size_t skipped = 0;
-  {
-    const MutexLock lock(mutex_);
-    for (std::size_t i = 0; i < way.hops.size(); ++i)
-      if (passes_on_[i == 0 ? way.peer : way.hops[i - 1]] == PassesOn::kNo) skipped = i + 1;
-  }
-  return skipped == 0 ? way : way.from(skipped);
+  return route;
 }
 
 CancelToken::Watch ClusterClient::wake_on_cancel(const Patience& patience) {
@@ -122,9 +102,8 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
   while (slot.connecting && !patience.cancelled() && connected_.wait_until(lock, soon.deadline)) continue;
   if (slot.connecting && patience.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   if (slot.connecting)
-    return with_node(
-        {ErrorCode::kDeadlineExceeded, fmt::format("node '{}' did not respond before the deadline", entry.name)},
-        entry.name);
+    return with_node({ErrorCode::kDeadlineExceeded, fmt::format("node '{}' did not respond before the deadline", entry.name)},
+                     entry.name);
   if (slot.peer && slot.peer->alive()) return slot.peer;
   slot.connecting = true;
   // A dead peer goes without the lock.
@@ -153,37 +132,19 @@ Result<std::shared_ptr<Peer>> ClusterClient::peer(std::size_t node, const Patien
   connected_.notify_all();
   if (!connected) {
     const std::string address = to_string(Address{entry.host, entry.port});
-    std::string cause = connected.error().message;
-    // The layers below name the node and its address too.
-    for (const std::string& prefix :
-         {fmt::format("node '{}' at {}: ", entry.name, address), fmt::format("connecting to {}: ", address)})
-      if (cause.starts_with(prefix)) cause.erase(0, prefix.size());
     Error error = with_node(std::move(connected).error(), entry.name);
+    if (error.reason == ErrorReason::kOtherVersion) return error;
     if (is_denial(error.code))
       return with_context(std::move(error), fmt::format("cannot use node '{}' at {}", entry.name, address));
-    error.message = fmt::format("cannot reach node '{0}' at {1}: {2} (is `tideline node --name {0}` running there?)", entry.name,
-                                address, cause);
-    return error;
+    // The layers below name the node and its address too.
+    const std::string fix =
+        error.fix.empty() ? fmt::format("is `tideline node --name {}` running there?", entry.name) : error.fix;
+    return with_fix(with_context({error.code, cause_of(error), error.reason, error.node},
+                                 fmt::format("cannot reach node '{}' at {}", entry.name, address)),
+                    fix);
   }
   slot.peer = std::move(*connected);
-  passes_on_[node] = slot.peer->flows() ? PassesOn::kYes : PassesOn::kNo;
   return slot.peer;
-}
-
-bool ClusterClient::finds_old(const Way& way, const Patience& patience) {
-  for (std::size_t i = 0; i + 1 < way.hops.size(); ++i) {
-    const std::size_t node = way.hops[i];
-    const auto known = [&] {
-      const MutexLock lock(mutex_);
-      return passes_on_[node];
-    };
-    if (known() == PassesOn::kUnknown && !peer(node, patience) && Clock::now() < patience.deadline && !patience.cancelled()) {
-      const MutexLock lock(mutex_);
-      passes_on_[node] = PassesOn::kYes;
-    }
-    if (known() == PassesOn::kNo) return true;
-  }
-  return false;
 }
 
 Result<wire::NodeStatus> ClusterClient::status(std::size_t node, const Patience& patience) {
@@ -248,7 +209,7 @@ Result<Bytes> ClusterClient::bring(const Way& route, const Sha256& hash, const B
       return target.push_segment(hash, bytes, done, cancel, pushed, via, tensors);
     });
     if (sent) break;
-    if (sent.error().code != ErrorCode::kDisconnected && sent.error().code != ErrorCode::kDeadlineExceeded) return sent.error();
+    if (!is_unreachable(sent.error()) || sent.error().reason == ErrorReason::kOtherVersion) return sent.error();
     give_up = std::min(give_up, deadline_in(outage_max));
     if (Clock::now() >= give_up)
       return with_context(with_node(sent.error(), name),

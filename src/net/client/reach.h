@@ -1,4 +1,4 @@
-// What the sources of ClusterClient share: how a question gets to a node (reach.cpp), and what a refusal means.
+// What the sources of ClusterClient share: how a question gets to a node (reach.cpp).
 #pragma once
 
 #include "net/client/client.h"
@@ -18,10 +18,6 @@ inline bool has_share(const wire::ProgramStage& stage) { return stage.share != w
 // A silent link must not hold up the change of plan. The shares behind it end with their requests.
 inline constexpr std::chrono::seconds kReleaseTimeout{1};
 
-// This program has read the output section and tried it on the model's shapes: a node that does not take it is probably of an
-// earlier version. The words are those of output/ at that node.
-Error explain_old_steps(Error error);
-
 template <class Call>
 auto ClusterClient::manage(const Way& way, const Patience& patience, Call call)
     -> decltype(call(std::declval<Peer&>(), way.via)) {
@@ -39,14 +35,7 @@ auto ClusterClient::manage(const Way& way, const Patience& patience, Call call)
 template <class Call>
 auto ClusterClient::reach(const Way& route, const Patience& patience, Call call)
     -> decltype(call(std::declval<Peer&>(), std::declval<const Peer::Path&>())) {
-  TIDELINE_TRY(Way way, way_to(route, patience));
-  auto result = manage(way, patience, call);
-  // An old node ends the connection at what it does not know, and looks gone from the node before it.
-  if (result || (result.error().code != ErrorCode::kDisconnected && result.error().code != ErrorCode::kUnsupported) ||
-      !finds_old(way, patience))
-    return result;
-  TIDELINE_TRY(way, way_to(route, patience));
-  return manage(way, patience, call);
+  return manage(way_to(route, patience), patience, call);
 }
 
 }  // namespace tideline

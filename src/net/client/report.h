@@ -36,7 +36,7 @@ struct ResultOrigin {
   std::string exit = {};           // the output that computed it, also of a repeated result; empty: the model's last
   std::string gate = {};           // the cache or filter that returned it; empty: none
   bool is_repeated = false;        // it was computed for an earlier request
-  std::optional<Millis> age = {};  // since that request; unknown for a cache on a node of an earlier release
+  std::optional<Millis> age = {};  // since that request; unknown for a stored cache without a maximum age
   std::string variant = {};        // of the model that computed it, also of a repeated result; empty: the full model
   bool is_shared = false;          // a shared cache has repeated another caller's result
   bool is_followed = false;        // it is repeated, and its boxes were moved by optical flow

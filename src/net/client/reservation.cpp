@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "core/base/refusals.h"
-#include "core/codec/video.h"
 #include "net/client/reach.h"
 #include "net/wire/share.h"
 
@@ -15,7 +14,7 @@ wire::Share normalised(wire::Share share) {
   return share.compute_ppm == 0 && share.link_bytes_per_s == 0 ? wire::Share{} : share;
 }
 
-// On a node without accounts, a running stage can neither give up a kind of share nor get another. It keeps the smallest.
+// The share of a running stage once a later plan of its session is installed: it keeps its kinds of share, at least the smallest.
 wire::Share nearest_share(wire::Share share, const wire::Share& wanted) {
   if (share.compute_ppm > 0) share.compute_ppm = std::max<std::uint32_t>(1, wanted.compute_ppm);
   if (share.link_bytes_per_s > 0) share.link_bytes_per_s = std::max<std::uint64_t>(1, wanted.link_bytes_per_s);
@@ -47,27 +46,7 @@ NodeShares ClusterClient::shares_in(const Deployed& plan) {
   return shares;
 }
 
-// All stages of a session have the share that was installed last. Copies without video carry it, in an epoch before all plans.
-Status ClusterClient::install_shares(const Deployed::Part& part, wire::Reserve& wanted, OnOldNodes rule,
-                                     const Patience& patience) {
-  Deployed carrier;
-  std::vector<wire::ProgramStage>& copies = carrier.parts.emplace_back(part).stages;
-  for (std::size_t i = 0; i < copies.size(); ++i) {
-    wire::Share& share = wanted.stages[i].share;
-    copies[i].share = nearest_share(copies[i].share, rule == OnOldNodes::kNothing ? wire::Share{} : share);
-    if (rule == OnOldNodes::kExactly && copies[i].share != share)
-      return node_too_old(cluster_.nodes[part.way.destination()].name, "for this change of a reservation");
-    share = copies[i].share;
-    for (Codec* codec : {&copies[i].codec_in, &copies[i].codec_out})
-      if (is_scaled_video(*codec)) *codec = {};
-  }
-  if (std::ranges::none_of(copies, has_share)) return {};
-  TIDELINE_CHECK_OK(install(carrier, patience));
-  uninstall(carrier);
-  return {};
-}
-
-Status ClusterClient::send_shares(std::uint64_t epoch, Deployed::Part& part, const StageShare& share, OnOldNodes rule,
+Status ClusterClient::send_shares(std::uint64_t epoch, Deployed::Part& part, const StageShare& share, bool is_limit,
                                   const Patience& patience) {
   wire::Reserve wanted{.epoch = epoch};
   for (const wire::Forward::Hop& hop : part.way.via) wanted.path.push_back(hop.node);
@@ -78,9 +57,8 @@ Status ClusterClient::send_shares(std::uint64_t epoch, Deployed::Part& part, con
     }
     return source.reserve(wanted, patience);
   });
-  if (!sent && sent.error().code == ErrorCode::kUnsupported) sent = install_shares(part, wanted, rule, patience);
   // A limit holds from the next installation on, even if the node has not heard of it.
-  if (!sent && rule == OnOldNodes::kExactly) return sent;
+  if (!sent && !is_limit) return sent;
   const MutexLock lock(mutex_);
   for (std::size_t i = 0; i < part.stages.size(); ++i) part.stages[i].share = wanted.stages[i].share;
   return sent;
@@ -91,19 +69,16 @@ Result<bool> ClusterClient::change_shares(Deployed& plan, const NodeShares& shar
     const auto share = [&](const wire::ProgramStage& stage) {
       return share_of(shares, cluster_.nodes[part->way.destination()].name, stage);
     };
-    const Status sent = send_shares(plan.epoch, *part, share, OnOldNodes::kExactly, patience);
+    const Status sent = send_shares(plan.epoch, *part, share, false, patience);
     if (sent) continue;
-    if (is_share_refused(sent.error())) limit_shares(plan, shares, OnOldNodes::kNearest);
-    // The adapter's copy of a cache may not fit into memory.
-    if (sent.error().code == ErrorCode::kNotFound || sent.error().code == ErrorCode::kUnsupported ||
-        (lacks_capacity(sent.error()) && !is_share_refused(sent.error()) && plan.has_expiring_caches()))
-      return false;
+    if (is_share_refused(sent.error())) limit_shares(plan, shares);
+    if (sent.error().code == ErrorCode::kNotFound) return false;
     return sent.error();
   }
   return true;
 }
 
-void ClusterClient::limit_shares(Deployed& plan, const NodeShares& most, OnOldNodes rule, bool is_replaced) {
+void ClusterClient::limit_shares(Deployed& plan, const NodeShares& most, bool is_replaced) {
   const Patience patience = uncancellable(deadline_in(kReleaseTimeout));
   for (Deployed::Part& part : plan.parts) {
     const auto limited = [&](const wire::ProgramStage& stage) {
@@ -117,7 +92,7 @@ void ClusterClient::limit_shares(Deployed& plan, const NodeShares& most, OnOldNo
     const auto is_affected = [&](const wire::ProgramStage& stage) {
       return is_replaced ? nearest_share(stage.share, limited(stage)) != limited(stage) : has_share(stage);
     };
-    if (std::ranges::any_of(part.stages, is_affected)) (void)send_shares(plan.epoch, part, limited, rule, patience);
+    if (std::ranges::any_of(part.stages, is_affected)) (void)send_shares(plan.epoch, part, limited, true, patience);
   }
 }
 

@@ -20,12 +20,7 @@ constexpr std::chrono::milliseconds kFresh{20};
 
 }  // namespace
 
-RunLine::RunLine(std::unique_ptr<Channel> channel, bool flow, std::string name)
-    : channel_(std::move(channel)), flow_(flow), name_(std::move(name)) {
-  if (flow_) return;
-  credit_requests_ = 1;
-  credit_bytes_ = granted_bytes_ = limits::kFramePayloadBytesMax;
-}
+RunLine::RunLine(std::unique_ptr<Channel> channel, std::string name) : channel_(std::move(channel)), name_(std::move(name)) {}
 
 bool RunLine::ended() const {
   const MutexLock lock(mutex_);
@@ -79,7 +74,7 @@ Status RunLine::dispatch(const Frame& frame) {
   const SteadyTime arrived = Clock::now();
   const std::uint64_t id = frame.header.request_id;
   const auto strange = [&](std::string_view what) {
-    return with_node({ErrorCode::kCorrupt, fmt::format("node '{}' {}", name_, what)}, name_);
+    return Error{ErrorCode::kCorrupt, fmt::format("node '{}' {}", name_, what), ErrorReason::kBadReply, name_};
   };
   switch (frame.header.type) {
     case wire::FrameType::kGoodbye: return channel_->skip_payload(frame, deadline_in(kAnswerGrace));

@@ -44,8 +44,8 @@ class RunLine : public std::enable_shared_from_this<RunLine> {
     CallTiming timing;
   };
 
-  // `flow`: the peer says by CREDIT how much it takes; without, it takes one request at a time. `name` is for errors.
-  RunLine(std::unique_ptr<Channel> channel, bool flow, std::string name);
+  // `name` is for errors.
+  RunLine(std::unique_ptr<Channel> channel, std::string name);
 
   // Waits until the peer has room, at most until the call's deadline, and sends. After an error nothing of it will come.
   Status send(const std::shared_ptr<Call>& call, const wire::Run& run, ConstPieces payload);
@@ -72,7 +72,6 @@ class RunLine : public std::enable_shared_from_this<RunLine> {
   void end(const Error& reason);
 
   const std::unique_ptr<Channel> channel_;
-  const bool flow_;
   const std::string name_;
   Mutex send_mutex_;  // held while sending
 

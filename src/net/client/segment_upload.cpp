@@ -37,7 +37,7 @@ class SegmentUpload {
         file_(file),
         transfer_(transfer),
         progress_(progress),
-        offers_(peer.knows(wire::kCapPieces) && file.bytes.size() > Uploads::kSmallFileBytes) {}
+        offers_(file.bytes.size() > Uploads::kSmallFileBytes) {}
   ~SegmentUpload() { stop_.cancel(); }
   SegmentUpload(const SegmentUpload&) = delete;
   SegmentUpload& operator=(const SegmentUpload&) = delete;
@@ -73,7 +73,7 @@ class SegmentUpload {
 
   Error misbehaves(std::string_view how) const {
     const std::string node = via_.empty() ? peer_.name() : via_.back().node;
-    return with_node({ErrorCode::kCorrupt, fmt::format("node '{}' {}", node, how)}, node);
+    return {ErrorCode::kCorrupt, fmt::format("node '{}' {}", node, how), ErrorReason::kBadReply, node};
   }
 
   template <class Reply, class Request>
@@ -122,12 +122,8 @@ class SegmentUpload {
   Status send_batch() {
     missing_.clear();
     if (offers_) {
-      const Status offered = offer();
-      if (!offered && offered.error().code != ErrorCode::kUnsupported) return offered;
-      // The node, or one on the way to it, is of an earlier release.
-      offers_ = offered.has_value();
-    }
-    if (!offers_) {
+      TIDELINE_CHECK_OK(offer());
+    } else {
       batch_end_ = file_.bytes.size();
       missing_.push_back({have_, batch_end_ - have_});
     }
@@ -148,7 +144,6 @@ class SegmentUpload {
   // Only whole pieces are of use to the upload that has the next turn.
   bool may_stop_here() const { return !offers_ || divided_->at(missing_.front().offset).offset == missing_.front().offset; }
 
-  // A node of an earlier release does not wait for a chunk that another has overtaken.
   std::size_t lanes() const { return offers_ && !has_one_connection_ ? transfer_.window().lanes() : 1; }
 
   SteadyTime next_start() const {
@@ -229,7 +224,7 @@ class SegmentUpload {
   const std::function<void(std::uint64_t)>& progress_;
   const CancelToken stop_;
 
-  bool offers_;
+  const bool offers_;
   bool has_one_connection_ = false;
   std::optional<DividedFile> divided_;
   std::uint64_t have_ = 0;

@@ -24,7 +24,7 @@ struct LinkProbe {
 };
 
 struct LinkReading {
-  bool is_up = true;  // also where a node is too old for echoes over its links: requests find out then
+  bool is_up = true;
   std::optional<double> bytes_per_s = {};
   std::optional<Millis> rtt = {};
   Millis busy{0};    // for how long the echoes' bytes occupied links

@@ -84,9 +84,6 @@ class Surveyor {
     reply.received_unix_ms = wall_ms();
     if (!via.empty()) return reply;
     reply.identity = recorder.identity();
-    reply.capabilities = 0;
-    for (std::uint64_t bit = 1; bit != 0; bit <<= 1U)
-      if (peer->knows(bit)) *reply.capabilities |= bit;
     return reply;
   }
 
@@ -134,7 +131,7 @@ class Surveyor {
       for (std::size_t i = 0; i < routes.size(); ++i) {
         const std::size_t link = routes[i].back();
         if (!results[i]) {
-          if (results[i].error().code != ErrorCode::kUnsupported) survey_.links[link] = {true, std::move(results[i]).error()};
+          survey_.links[link] = {true, std::move(results[i]).error()};
           continue;
         }
         survey_.links[link].is_tried = true;

@@ -23,8 +23,7 @@ struct NodeReply {
   // This machine's wall clock before the request and after the response. The node read its own clock in between.
   std::int64_t sent_unix_ms = 0;
   std::int64_t received_unix_ms = 0;
-  // Only of a direct connection: what the node announced, and what its certificate says.
-  std::optional<std::uint64_t> capabilities = {};
+  // Only of a direct connection: what its certificate says.
   std::optional<trust::Identity> identity = {};
 };
 
@@ -37,7 +36,7 @@ struct SurveyedNode {
 };
 
 struct SurveyedLink {
-  bool is_tried = false;            // false also if the node at its start is too old to forward
+  bool is_tried = false;
   std::optional<Error> error = {};  // of a status request over it
 };
 

@@ -162,9 +162,7 @@ std::vector<std::shared_ptr<const VisionTask>> DeepStack::tasks() const {
   return all;
 }
 
-Response DeepStack::error_reply(int status, std::string_view message) {
-  return refuse(status, std::string(message));
-}
+Response DeepStack::error_reply(int status, std::string_view message) { return refuse(status, std::string(message)); }
 
 Response DeepStack::handle(const Request& request) const {
   // Any web page can make a browser post a form to this address.
@@ -196,8 +194,7 @@ Response DeepStack::handle(const Request& request) const {
   if (is_custom)
     return refuse(404, fmt::format("no task here is named '{}'; /v1/vision/custom/list has the names",
                                    printable(path.substr(kCustom.size()))));
-  return refuse(403, is_scene ? "no task here has an image classification model"
-                              : "no task here has an object detection model");
+  return refuse(403, is_scene ? "no task here has an image classification model" : "no task here has an object detection model");
 }
 
 }  // namespace tideline::http

@@ -68,8 +68,7 @@ Error Reply::error() const {
                          : status == kConflict || status == kTooManyRequests ? ErrorCode::kOverloaded
                          : status >= kServerError                            ? ErrorCode::kDisconnected
                                                                              : ErrorCode::kInvalidArgument;
-  return {code,
-          fmt::format("the API server replied with status {}: {}", status, printable(text_at(body, {"message"}), 600))};
+  return {code, fmt::format("the API server replied with status {}: {}", status, printable(text_at(body, {"message"}), 600))};
 }
 
 std::string query_encoded(std::string_view value) { return percent_encoded(value, "!\"#$%&'()*+,/:;<=>?@[\\]^`{|}"); }

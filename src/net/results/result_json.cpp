@@ -5,7 +5,6 @@
 
 #include <nlohmann/json.hpp>
 
-
 namespace tideline {
 namespace {
 
@@ -35,8 +34,7 @@ Json detection_json(const Detection& box) {
   if (box.track != 0) json["track"] = box.track;
   if (!box.zones.empty()) json["zones"] = box.zones;
   if (const SecondResult* const second = box.second.get())
-    json["then"] =
-        second->result ? result_json(*second->result) : Json{{"skipped", second->skipped}, {"why", second->why}};
+    json["then"] = second->result ? result_json(*second->result) : Json{{"skipped", second->skipped}, {"why", second->why}};
   return json;
 }
 

@@ -4,6 +4,8 @@
 #include <array>
 #include <cstring>
 
+#include <fmt/format.h>
+
 #include "core/base/check.h"
 #include "core/base/refusals.h"
 #include "net/transport/tls/session.h"
@@ -25,30 +27,17 @@ constexpr std::size_t kCollectedBytesMax = 32768;
 constexpr std::uint64_t kSlowestLinkBytesPerS = 12'500;
 constexpr std::chrono::milliseconds kTlsClientLeaves{200};
 
-// A checksum over all pieces.
-template <class Byte>
-std::uint32_t crc32c_of(std::span<const std::span<Byte>> pieces) {
-  std::uint32_t crc = 0;
-  for (const auto& piece : pieces) crc = wire::crc32c(piece, crc);
-  return crc;
-}
-
-bool is_error_code(std::uint16_t number) {
-  return number >= static_cast<std::uint16_t>(ErrorCode::kInvalidArgument) &&
-         number <= static_cast<std::uint16_t>(kLastErrorCode);
-}
-
 }  // namespace
 
 template <class Message>
 Result<Message> decode(const Frame& frame) {
   if (frame.header.type == Message::kType) return wire::decode<Message>(frame.meta, frame.header.payload_bytes);
   if (frame.header.type == wire::FrameType::kError) {
-    TIDELINE_TRY(const auto error, wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes));
-    return wire::to_error(error);
+    TIDELINE_TRY(auto message, wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes));
+    return std::move(message.error);
   }
-  return Error{ErrorCode::kCorrupt, "expected " + std::string(to_string(Message::kType)) + ", got " +
-                                        std::string(to_string(frame.header.type))};
+  return Error{ErrorCode::kCorrupt,
+               "expected " + std::string(to_string(Message::kType)) + ", got " + std::string(to_string(frame.header.type))};
 }
 
 struct Channel::Compact {
@@ -76,44 +65,46 @@ Result<wire::Hello> Channel::greet(const wire::Hello& ours, SteadyTime deadline)
   const std::span<const std::byte> piece(bytes);
   TIDELINE_CHECK_OK(connection_->send({&piece, 1}, deadline));
   TIDELINE_TRY(auto theirs, receive_hello(deadline));
+  if (Status spoken = wire::check_version("node '" + theirs.name + "'", theirs); !spoken)
+    return with_node(std::move(spoken).error(), theirs.name);
   if (theirs.status != 0) {
-    const ErrorCode code = is_error_code(theirs.status) ? static_cast<ErrorCode>(theirs.status) : ErrorCode::kInternal;
-    Error refusal = with_node(received_error(code, theirs.message), theirs.name);
-    if (refusal.reason == ErrorReason::kNone) refusal.reason = ErrorReason::kReportedByNode;
-    return with_context(std::move(refusal), "node " + theirs.name + " refused the connection");
+    TIDELINE_TRY(const Frame frame, receive(deadline));
+    TIDELINE_TRY(auto refusal, decode<wire::ErrorMessage>(frame));
+    return with_context(with_node(std::move(refusal.error), theirs.name), "node " + theirs.name + " refused the connection");
   }
-  TIDELINE_TRY(version_, wire::agree_version(ours, theirs));
   if (theirs.role != wire::Role::kNode || theirs.kind != ours.kind || theirs.session != ours.session) {
     return Error{ErrorCode::kCorrupt, "the reply to HELLO belongs to another connection"};
   }
-  agree_on_frames(ours, theirs);
+  compact_ = std::make_unique<Compact>();
   return theirs;
-}
-
-void Channel::agree_on_frames(const wire::Hello& ours, const wire::Hello& theirs) {
-  if ((ours.capabilities & theirs.capabilities & wire::kCapCompactFrames) != 0) compact_ = std::make_unique<Compact>();
 }
 
 Result<wire::Hello> Channel::await_hello(SteadyTime deadline) { return receive_hello(deadline); }
 
 Status Channel::welcome(const wire::Hello& ours, const wire::Hello& theirs, const Error* refusal, SteadyTime deadline) {
-  const auto version = wire::agree_version(ours, theirs);
-  if (refusal == nullptr && !version) refusal = &version.error();
   wire::Hello reply = ours;
   reply.role = wire::Role::kNode;
   reply.kind = theirs.kind;
   reply.session = theirs.session;
-  reply.status = refusal == nullptr ? std::uint16_t{0} : static_cast<std::uint16_t>(refusal->code);
-  reply.message = refusal == nullptr ? "" : message_to_send(*refusal);
+  const auto refuse = [&](const Error& told, const Error& returned) -> Status {
+    TIDELINE_TRY(const auto bytes, wire::encode_refusal(reply, told));
+    const std::span<const std::byte> piece(bytes);
+    TIDELINE_CHECK_OK(connection_->send({&piece, 1}, deadline));
+    connection_->finish(deadline);
+    return returned;
+  };
+  // Protocol 1 shows the text behind "node NAME refused the connection: ".
+  if (const Status spoken = wire::check_version("'" + theirs.name + "'", theirs); !spoken)
+    return refuse({ErrorCode::kUnsupported,
+                   fmt::format("it speaks protocol {}, and the caller protocol {}; upgrade Tideline on all machines to one "
+                               "release (docs/operate/upgrade.md)",
+                               wire::kVersion, theirs.version_max)},
+                  spoken.error());
+  if (refusal != nullptr) return refuse(*refusal, *refusal);
   TIDELINE_TRY(const auto bytes, wire::encode_hello(reply));
   const std::span<const std::byte> piece(bytes);
   TIDELINE_CHECK_OK(connection_->send({&piece, 1}, deadline));
-  if (refusal != nullptr) {
-    connection_->finish(deadline);
-    return *refusal;
-  }
-  version_ = *version;
-  agree_on_frames(ours, theirs);
+  compact_ = std::make_unique<Compact>();
   return {};
 }
 
@@ -145,16 +136,9 @@ Status Channel::send_frame(std::uint64_t request_id, wire::FrameType type, std::
 
 Status Channel::send_encoded(wire::FrameHeader header, ConstPieces payload, SteadyTime deadline, const Pace* pace) {
   header.meta_bytes = static_cast<std::uint32_t>(head_.size() - wire::kFrameHeaderBytes);
-  if (checksum_payloads_ && header.payload_bytes > 0) {
-    header.flags |= wire::kFlagPayloadChecksum;
-    header.payload_crc32c = crc32c_of(payload);
-  }
   const bool is_paced = pace != nullptr && header.payload_bytes > pace->bytes;
   if (compact_ && !is_paced && wire::fits_compact(header)) return send_compact(header, payload, deadline);
-  head_.resize(wire::frame_head_bytes(header.meta_bytes));
-  header.meta_crc32c = wire::crc32c(std::span(head_).subspan(wire::kFrameHeaderBytes));
-  const auto bytes = wire::encode_frame_header(header);
-  std::memcpy(head_.data(), bytes.data(), bytes.size());
+  wire::complete_frame_head(header, head_);
   if (is_corked_ && collected_.size() + head_.size() + header.payload_bytes <= kCollectedBytesMax) {
     collected_.insert(collected_.end(), head_.begin(), head_.end());
     for (const auto& piece : payload) collected_.insert(collected_.end(), piece.begin(), piece.end());
@@ -300,10 +284,6 @@ Status Channel::receive_payload(const Frame& frame, Pieces pieces, SteadyTime de
       return received;
     }
   }
-  if ((frame.header.flags & wire::kFlagPayloadChecksum) != 0 && crc32c_of(pieces) != frame.header.payload_crc32c) {
-    return Error{ErrorCode::kCorrupt,
-                 "the payload of " + std::string(to_string(frame.header.type)) + " has a wrong checksum"};
-  }
   return {};
 }
 
@@ -364,8 +344,6 @@ TIDELINE_CHANNEL_MESSAGE(OfferPieces);
 TIDELINE_CHANNEL_MESSAGE(PiecesHeld);
 TIDELINE_CHANNEL_MESSAGE(FetchModel);
 TIDELINE_CHANNEL_MESSAGE(FetchProgress);
-TIDELINE_CHANNEL_MESSAGE(Install);
-TIDELINE_CHANNEL_MESSAGE(Installed);
 TIDELINE_CHANNEL_MESSAGE(Uninstall);
 TIDELINE_CHANNEL_MESSAGE(Uninstalled);
 TIDELINE_CHANNEL_MESSAGE(GetAnswer);
@@ -376,7 +354,6 @@ TIDELINE_CHANNEL_MESSAGE(Forward);
 TIDELINE_CHANNEL_MESSAGE(Credit);
 TIDELINE_CHANNEL_MESSAGE(Run);
 TIDELINE_CHANNEL_MESSAGE(RunResult);
-TIDELINE_CHANNEL_MESSAGE(Cancel);
 TIDELINE_CHANNEL_MESSAGE(GetStatus);
 TIDELINE_CHANNEL_MESSAGE(NodeStatus);
 TIDELINE_CHANNEL_MESSAGE(HireWorkers);

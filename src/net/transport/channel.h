@@ -43,16 +43,13 @@ class Channel {
   explicit Channel(std::unique_ptr<Connection> connection);
   ~Channel();
 
-  // The calling end: sends `ours` and waits for the reply. A refusal comes back as its Error; a peer without a common version as
-  // kUnsupported; another protocol's bytes as kCorrupt. After success small frames are compact, if both ends announce that.
+  // The calling end: sends `ours` and waits for the reply. A refusal comes back as its Error, a peer of another version as
+  // wire::other_version(), and another protocol's bytes as kCorrupt. After success small frames are compact.
   Result<wire::Hello> greet(const wire::Hello& ours, SteadyTime deadline);
   // The accepting end: first the caller's HELLO, then the reply. welcome with `refusal` sends it, ends the connection politely
-  // and returns the refusal.
+  // and returns the refusal. A caller of another version is refused for that.
   Result<wire::Hello> await_hello(SteadyTime deadline);
   Status welcome(const wire::Hello& ours, const wire::Hello& theirs, const Error* refusal, SteadyTime deadline);
-  std::uint16_t version() const { return version_; }
-  // Sends checksums of payloads from now on. REQUIRES: both sides have kCapPayloadChecksum.
-  void checksum_payloads(bool on) { checksum_payloads_ = on; }
 
   // Message and payload in one go, or at a pace. The pieces of the payload are read in place. kInvalidArgument when a limit does
   // not hold or the payload is not what the message announces; nothing is sent then.
@@ -80,8 +77,8 @@ class Channel {
   // kDeadlineExceeded loses nothing: call again. Bytes that are no frame: kCorrupt, now and at every later call; one may still
   // say ERROR before the end.
   Result<Frame> receive(SteadyTime deadline);
-  // The whole payload into `pieces`, whose sizes add up to header.payload_bytes (REQUIRES). kCorrupt when its checksum is wrong
-  // (the connection can go on). After any other error the connection is shut down.
+  // The whole payload into `pieces`, whose sizes add up to header.payload_bytes (REQUIRES). After an error the connection is
+  // shut down.
   Status receive_payload(const Frame& frame, Pieces pieces, SteadyTime deadline);
   // Reads the payload and forgets it.
   Status skip_payload(const Frame& frame, SteadyTime deadline);
@@ -94,7 +91,6 @@ class Channel {
 
  private:
   struct Compact;
-  void agree_on_frames(const wire::Hello& ours, const wire::Hello& theirs);
   Status send_compact(const wire::FrameHeader& header, ConstPieces payload, SteadyTime deadline);
   // These two read the head of the frame that begins at buffer_[begin_].
   Result<Frame> receive_compact(SteadyTime deadline);
@@ -107,9 +103,7 @@ class Channel {
   Result<wire::Hello> receive_hello(SteadyTime deadline);
 
   std::unique_ptr<Connection> connection_;
-  std::uint16_t version_ = 0;
-  std::unique_ptr<Compact> compact_;  // null: the peer knows only the standard form
-  bool checksum_payloads_ = false;
+  std::unique_ptr<Compact> compact_;  // null before the greeting
   std::atomic<bool> is_corked_{false};
   // Of the sending thread.
   std::vector<std::byte> collected_;

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <future>
 
+#include "core/base/refusals.h"
 #include "net/transport/test_times.h"
 #include "net/wire/codec.h"
 #include "net/wire/samples.h"
@@ -51,16 +52,10 @@ wire::WireTensor bytes_tensor(std::uint16_t index, std::size_t size) {
 
 // A whole frame, as bytes to damage.
 template <class Message>
-std::vector<std::byte> frame_bytes(std::uint64_t id, const Message& message, std::span<const std::byte> payload,
-                                   std::uint16_t flags = 0) {
+std::vector<std::byte> frame_bytes(std::uint64_t id, const Message& message, std::span<const std::byte> payload) {
   std::vector<std::byte> bytes(wire::kFrameHeaderBytes);
   EXPECT_TRUE(wire::encode(message, bytes));
-  wire::FrameHeader header{.type = Message::kType, .flags = flags, .request_id = id, .payload_bytes = payload.size()};
-  header.meta_bytes = static_cast<std::uint32_t>(bytes.size() - wire::kFrameHeaderBytes);
-  bytes.resize(wire::frame_head_bytes(header.meta_bytes));
-  header.meta_crc32c = wire::crc32c(std::span(bytes).subspan(wire::kFrameHeaderBytes));
-  if (flags != 0) header.payload_crc32c = wire::crc32c(payload);
-  std::memcpy(bytes.data(), wire::encode_frame_header(header).data(), wire::kFrameHeaderBytes);
+  wire::complete_frame_head({.type = Message::kType, .request_id = id, .payload_bytes = payload.size()}, bytes);
   bytes.insert(bytes.end(), payload.begin(), payload.end());
   return bytes;
 }
@@ -72,7 +67,7 @@ class ChannelTest : public testing::Test {
   Channel caller_, node_;
 };
 
-TEST_F(ChannelTest, GreetingAgreesOnAVersion) {
+TEST_F(ChannelTest, GreetingNamesBothEnds) {
   const auto mine = hello("camera");
   auto greeting = std::async(std::launch::async, [&] { return caller_.greet(mine, soon()); });
   const auto theirs = node_.await_hello(soon());
@@ -85,8 +80,6 @@ TEST_F(ChannelTest, GreetingAgreesOnAVersion) {
   ASSERT_TRUE(greeted) << greeted.error().message;
   EXPECT_EQ(greeted->name, "edge");
   EXPECT_EQ(greeted->session, mine.session);
-  EXPECT_EQ(caller_.version(), wire::kVersion);
-  EXPECT_EQ(node_.version(), wire::kVersion);
 }
 
 TEST_F(ChannelTest, ARefusalReachesTheCallerWithItsReason) {
@@ -96,32 +89,28 @@ TEST_F(ChannelTest, ARefusalReachesTheCallerWithItsReason) {
     return greeted;
   });
   const auto theirs = node_.await_hello(soon()).value();
-  const Error full{ErrorCode::kOverloaded, "256 connections are open"};
+  const Error full = with_fix({ErrorCode::kOverloaded, "256 connections are open", ErrorReason::kConnectionQuota}, "wait");
   const Status welcomed = node_.welcome(hello("edge"), theirs, &full, soon());
   ASSERT_FALSE(welcomed);
   EXPECT_EQ(welcomed.error().code, ErrorCode::kOverloaded);
   const auto greeted = greeting.get();
   ASSERT_FALSE(greeted);
-  EXPECT_EQ(greeted.error().code, ErrorCode::kOverloaded);
-  EXPECT_THAT(greeted.error().message, testing::AllOf(testing::HasSubstr("edge"), testing::HasSubstr("256 connections")));
+  EXPECT_EQ(greeted.error(), with_context(with_node(full, "edge"), "node edge refused the connection"));
 }
 
-TEST_F(ChannelTest, NoCommonVersionIsUnsupportedAtBothEnds) {
-  auto greeting = std::async(std::launch::async, [&] {
-    auto future = hello("camera");
-    future.version_min = future.version_max = 999;
-    auto greeted = caller_.greet(future, soon());
-    caller_.shutdown();
-    return greeted;
-  });
-  const auto theirs = node_.await_hello(soon()).value();
-  const Status welcomed = node_.welcome(hello("edge"), theirs, nullptr, soon());
-  ASSERT_FALSE(welcomed);
-  EXPECT_EQ(welcomed.error().code, ErrorCode::kUnsupported);
-  const auto greeted = greeting.get();
-  ASSERT_FALSE(greeted);
-  EXPECT_EQ(greeted.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(greeted.error().message, testing::HasSubstr("999"));
+// It reads only HELLO, whose text must be whole.
+TEST_F(ChannelTest, ACallerOfAnotherVersionIsRefusedForThatFirst) {
+  auto old = hello(std::string(63, 'c'));
+  old.version_min = old.version_max = 1;
+  put(caller_.connection(), wire::encode_hello(old).value());
+  const Error draining = draining_error();
+  const Status welcomed = node_.welcome(hello("edge"), node_.await_hello(soon()).value(), &draining, deadline_in(1s));
+  EXPECT_EQ(welcomed.error().reason, ErrorReason::kOtherVersion);
+  const wire::Hello reply = caller_.await_hello(soon()).value();
+  EXPECT_EQ(reply.status, static_cast<std::uint16_t>(ErrorCode::kUnsupported));
+  EXPECT_EQ(reply.message,
+            "it speaks protocol 2, and the caller protocol 1; upgrade Tideline on all machines to one release "
+            "(docs/operate/upgrade.md)");
 }
 
 TEST_F(ChannelTest, SomebodyElsesProtocolIsCorrupt) {
@@ -280,25 +269,6 @@ TEST_F(ChannelTest, WhatMayNotBeSentIsNotSent) {
   EXPECT_EQ(caller_.connection().counters().sent_bytes, 0u);
 }
 
-TEST_F(ChannelTest, PayloadChecksumsFindDamage) {
-  const auto payload = bytes_of(50'000, 1);
-  const std::span<const std::byte> piece(payload);
-  std::vector<std::byte> got(payload.size());
-  const std::span<std::byte> into(got);
-  caller_.checksum_payloads(true);
-  const wire::Run run{.tensors = {bytes_tensor(0, payload.size())}};
-  ASSERT_TRUE(caller_.send(1, run, {&piece, 1}, soon()));
-  EXPECT_TRUE(node_.receive_payload(node_.receive(soon()).value(), {&into, 1}, soon()));
-  auto damaged = frame_bytes(2, run, payload, wire::kFlagPayloadChecksum);
-  damaged[damaged.size() - 10] ^= std::byte{1};
-  put(caller_.connection(), damaged);
-  const Status received = node_.receive_payload(node_.receive(soon()).value(), {&into, 1}, soon());
-  ASSERT_FALSE(received);
-  EXPECT_EQ(received.error().code, ErrorCode::kCorrupt);
-  ASSERT_TRUE(caller_.send(3, wire::GetStatus{}, soon()));
-  EXPECT_TRUE(node_.receive(soon())) << "the connection goes on";
-}
-
 // Every bit of the head of a frame: noticed, remembered, and never a wait for bytes that were not announced truly.
 TEST(ChannelDamage, EveryFlippedBitOfAHeadIsCorrupt) {
   const auto payload = bytes_of(16, 1);
@@ -381,7 +351,7 @@ TEST(ChannelFlow, FramesOfAllKindsAndSizesOneAfterAnother) {
     for (unsigned seed = 0; seed < 300; ++seed) {
       wire::Samples samples(seed);
       if (seed % 3 == 0) {
-        TIDELINE_CHECK_OK(caller.send(seed, samples.make<wire::Install>(), soon()));
+        TIDELINE_CHECK_OK(caller.send(seed, samples.make<wire::InstallProgram>(), soon()));
       } else if (seed % 3 == 1) {
         TIDELINE_CHECK_OK(caller.send(seed, samples.make<wire::HasSegments>(), soon()));
       } else {
@@ -399,7 +369,7 @@ TEST(ChannelFlow, FramesOfAllKindsAndSizesOneAfterAnother) {
     ASSERT_TRUE(frame) << frame.error().message;
     ASSERT_EQ(frame->header.request_id, seed);
     if (seed % 3 == 0) {
-      ASSERT_EQ(decode<wire::Install>(*frame).value(), samples.make<wire::Install>());
+      ASSERT_EQ(decode<wire::InstallProgram>(*frame).value(), samples.make<wire::InstallProgram>());
     } else if (seed % 3 == 1) {
       ASSERT_EQ(decode<wire::HasSegments>(*frame).value(), samples.make<wire::HasSegments>());
     } else {

@@ -13,15 +13,13 @@ namespace {
 
 class CompactFrames : public testing::Test {
  protected:
-  void connect(bool caller_knows, bool node_knows) {
+  void SetUp() override {
     const auto listener = transport_->listen({"127.0.0.1", 0}).value();
     caller_ = std::make_unique<Channel>(transport_->connect(listener->address(), soon()).value());
     node_ = std::make_unique<Channel>(listener->accept(soon()).value());
-    const auto hello_of = [](bool knows) {
-      return wire::Hello{.capabilities = knows ? wire::kCapCompactFrames : 0, .name = "a"};
-    };
-    auto greeted = std::async(std::launch::async, [&] { return caller_->greet(hello_of(caller_knows), soon()); });
-    ASSERT_TRUE(node_->welcome(hello_of(node_knows), node_->await_hello(soon()).value(), nullptr, soon()));
+    const wire::Hello hello{.name = "a"};
+    auto greeted = std::async(std::launch::async, [&] { return caller_->greet(hello, soon()); });
+    ASSERT_TRUE(node_->welcome(hello, node_->await_hello(soon()).value(), nullptr, soon()));
     ASSERT_TRUE(greeted.get());
   }
   // Sends a RUN with a video packet of so many bytes, and returns the bytes that it took besides.
@@ -46,21 +44,12 @@ class CompactFrames : public testing::Test {
 };
 
 TEST_F(CompactFrames, AVideoPacketHasAtMostThirtyBytesOfHead) {
-  connect(true, true);
   overhead_of(1, 8000);
   for (std::uint64_t id = 2; id < 300; ++id) ASSERT_LE(overhead_of(id, 1000 + id * 37 % 600), 30U) << id;
   EXPECT_EQ(overhead_of(300, wire::kCompactPayloadBytesMax + 1), 128U);
 }
 
-TEST_F(CompactFrames, BothEndsMustAnnounceThem) {
-  for (const bool caller_knows : {false, true}) {
-    connect(caller_knows, !caller_knows);
-    EXPECT_EQ(overhead_of(1, 1000), 128U);
-  }
-}
-
 TEST_F(CompactFrames, MixWithStandardOnesInOneBatch) {
-  connect(true, true);
   std::mt19937 random(1);
   const auto some_bytes = [&](std::size_t limit) {
     const std::size_t sizes[] = {0, 1, random() % 80, random() % 80, limit, limit + 1};
@@ -97,7 +86,6 @@ TEST_F(CompactFrames, MixWithStandardOnesInOneBatch) {
 }
 
 TEST_F(CompactFrames, OneThatWasReadAheadIsSeen) {
-  connect(true, true);
   caller_->cork(true);
   ASSERT_TRUE(caller_->send(1, wire::Ping{}, soon()) && caller_->send(2, wire::Ping{}, soon()) && caller_->flush(soon()));
   for (const bool has_more : {true, false}) {

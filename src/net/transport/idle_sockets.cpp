@@ -16,8 +16,7 @@ IdleSockets::IdleSockets() : epoll_(::epoll_create1(EPOLL_CLOEXEC)), stop_(::eve
 Result<std::unique_ptr<IdleSockets>> IdleSockets::start() {
   std::unique_ptr<IdleSockets> sockets(new IdleSockets());
   if (!sockets->watch(sockets->stop_.get()))
-    return Error{ErrorCode::kOverloaded, "cannot watch idle connections: " + open_file_limit_text(),
-                 ErrorReason::kOpenFileLimit};
+    return Error{ErrorCode::kOverloaded, "cannot watch idle connections: " + open_file_limit_text(), ErrorReason::kOpenFileLimit};
   sockets->thread_ = std::thread([raw = sockets.get()] { raw->run(); });
   return sockets;
 }

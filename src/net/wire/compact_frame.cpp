@@ -31,7 +31,7 @@ std::uint32_t compact_checksum(const std::byte* prefix, std::span<const std::byt
 bool is_compact(std::byte first) { return (std::to_integer<unsigned>(first) & kCompactMark) != 0; }
 
 bool fits_compact(const FrameHeader& header) {
-  return static_cast<unsigned>(header.type) < kCompactMark && header.flags == 0 && header.meta_bytes <= kCompactMetaBytesMax &&
+  return static_cast<unsigned>(header.type) < kCompactMark && header.meta_bytes <= kCompactMetaBytesMax &&
          header.payload_bytes <= kCompactPayloadBytesMax;
 }
 

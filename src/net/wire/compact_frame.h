@@ -17,9 +17,6 @@
 
 namespace tideline::wire {
 
-// Also: the node decodes the video packet of a RUN that was cancelled before it arrived.
-inline constexpr std::uint64_t kCapCompactFrames = std::uint64_t{1} << 63U;
-
 // The part of a head that gives the lengths.
 inline constexpr std::size_t kCompactPrefixBytes = 7;
 // Each end keeps one meta for each type.
@@ -29,7 +26,7 @@ inline constexpr std::size_t kCompactPayloadBytesMax = 8192;
 
 // By the first byte of a frame.
 bool is_compact(std::byte first);
-// Whether a frame with these lengths and flags has a compact form.
+// Whether a frame with these lengths has a compact form.
 bool fits_compact(const FrameHeader& header);
 
 struct CompactSizes {

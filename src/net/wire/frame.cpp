@@ -1,6 +1,10 @@
 // HELLO and the frame header: the two layouts with fixed offsets.
+#include <algorithm>
 #include <random>
 
+#include <fmt/format.h>
+
+#include "core/base/error_reason.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "net/wire/codec.h"
@@ -20,10 +24,9 @@ static_assert(static_cast<int>(Role::kCaller) == 1 && static_cast<int>(Role::kNo
 static_assert(static_cast<int>(ConnectionKind::kData) == 1 && static_cast<int>(ConnectionKind::kControl) == 2);
 static_assert(sizeof(Hello::version_max) == 2 && sizeof(Hello::status) == 2 && sizeof(Hello::capabilities) == 8);
 
-// The frame header.
+// The frame header. The bytes between these fields are zero.
 constexpr std::uint32_t kFrameMagic = 0x31464c54;  // "TLF1"
-constexpr std::size_t kTypeAt = 4, kFlagsAt = 6, kRequestAt = 8, kPayloadBytesAt = 16, kMetaBytesAt = 24, kMetaCrcAt = 28,
-                      kPayloadCrcAt = 32, kHeaderCrcAt = 36;
+constexpr std::size_t kTypeAt = 4, kRequestAt = 8, kPayloadBytesAt = 16, kMetaBytesAt = 24, kMetaCrcAt = 28, kHeaderCrcAt = 36;
 static_assert(kHeaderCrcAt + 4 == kFrameHeaderBytes);
 
 Error corrupt(const char* what) { return {ErrorCode::kCorrupt, std::string(what)}; }
@@ -42,8 +45,6 @@ std::optional<std::string> get_text(const std::byte* at, std::size_t max) {
   }
   return std::string(reinterpret_cast<const char*>(at + 1), size);
 }
-
-std::string range(const Hello& hello) { return std::to_string(hello.version_min) + " to " + std::to_string(hello.version_max); }
 
 }  // namespace
 
@@ -105,11 +106,28 @@ Result<Hello> decode_hello(std::span<const std::byte, kHelloBytes> bytes) {
   return hello;
 }
 
-Result<std::uint16_t> agree_version(const Hello& ours, const Hello& theirs) {
-  const std::uint16_t version = std::min(ours.version_max, theirs.version_max);
-  if (version >= ours.version_min && version >= theirs.version_min) return version;
-  return Error{ErrorCode::kUnsupported, "no common protocol version: " + ours.name + " speaks " + range(ours) + ", " +
-                                            theirs.name + " speaks " + range(theirs) + "; update the older one"};
+Result<std::vector<std::byte>> encode_refusal(Hello ours, const Error& error) {
+  ours.status = static_cast<std::uint16_t>(error.code);
+  ours.message = error.message;
+  TIDELINE_TRY(const auto hello, encode_hello(ours));
+  std::vector<std::byte> bytes(kFrameHeaderBytes);
+  TIDELINE_CHECK_OK(encode(ErrorMessage{error}, bytes));
+  complete_frame_head({.type = FrameType::kError}, bytes);
+  bytes.insert(bytes.begin(), hello.begin(), hello.end());
+  return bytes;
+}
+
+Error other_version(std::string_view who, std::uint16_t theirs) {
+  return with_fix(
+      {ErrorCode::kDisconnected, fmt::format("{} speaks protocol {}, and this release protocol {}", who, theirs, kVersion),
+       ErrorReason::kOtherVersion},
+      fmt::format("upgrade and restart Tideline on {} (docs/operate/upgrade.md)",
+                  theirs < kVersion ? "that machine" : "all machines"));
+}
+
+Status check_version(std::string_view who, const Hello& theirs) {
+  const std::uint16_t nearest = std::clamp(kVersion, theirs.version_min, theirs.version_max);
+  return nearest == kVersion ? Status() : other_version(who, nearest);
 }
 
 std::string_view to_string(FrameType type) {
@@ -129,8 +147,6 @@ std::string_view to_string(FrameType type) {
     case FrameType::kPiecesHeld: return "PIECES_HELD";
     case FrameType::kFetchModel: return "FETCH_MODEL";
     case FrameType::kFetchProgress: return "FETCH_PROGRESS";
-    case FrameType::kInstall: return "INSTALL";
-    case FrameType::kInstalled: return "INSTALLED";
     case FrameType::kUninstall: return "UNINSTALL";
     case FrameType::kUninstalled: return "UNINSTALLED";
     case FrameType::kInstallProgram: return "INSTALL_PROGRAM";
@@ -138,7 +154,6 @@ std::string_view to_string(FrameType type) {
     case FrameType::kForward: return "FORWARD";
     case FrameType::kRun: return "RUN";
     case FrameType::kResult: return "RESULT";
-    case FrameType::kCancel: return "CANCEL";
     case FrameType::kCredit: return "CREDIT";
     case FrameType::kGetAnswer: return "GET_ANSWER";
     case FrameType::kAnswerPiece: return "ANSWER_PIECE";
@@ -184,17 +199,22 @@ std::string_view to_string(FrameType type) {
 }
 
 std::array<std::byte, kFrameHeaderBytes> encode_frame_header(const FrameHeader& header) {
-  std::array<std::byte, kFrameHeaderBytes> bytes;
+  std::array<std::byte, kFrameHeaderBytes> bytes{};
   store_le(bytes.data(), kFrameMagic);
   store_le(bytes.data() + kTypeAt, static_cast<std::uint16_t>(header.type));
-  store_le(bytes.data() + kFlagsAt, header.flags);
   store_le(bytes.data() + kRequestAt, header.request_id);
   store_le(bytes.data() + kPayloadBytesAt, header.payload_bytes);
   store_le(bytes.data() + kMetaBytesAt, header.meta_bytes);
   store_le(bytes.data() + kMetaCrcAt, header.meta_crc32c);
-  store_le(bytes.data() + kPayloadCrcAt, header.payload_crc32c);
   store_le(bytes.data() + kHeaderCrcAt, crc32c(std::span(bytes).first(kHeaderCrcAt)));
   return bytes;
+}
+
+void complete_frame_head(FrameHeader header, std::vector<std::byte>& head) {
+  header.meta_bytes = static_cast<std::uint32_t>(head.size() - kFrameHeaderBytes);
+  head.resize(frame_head_bytes(header.meta_bytes));
+  header.meta_crc32c = crc32c(std::span(head).subspan(kFrameHeaderBytes));
+  std::ranges::copy(encode_frame_header(header), head.begin());
 }
 
 Result<FrameHeader> decode_frame_header(std::span<const std::byte, kFrameHeaderBytes> bytes) {
@@ -204,15 +224,13 @@ Result<FrameHeader> decode_frame_header(std::span<const std::byte, kFrameHeaderB
   }
   FrameHeader header;
   header.type = static_cast<FrameType>(load_le<std::uint16_t>(bytes.data() + kTypeAt));
-  header.flags = load_le<std::uint16_t>(bytes.data() + kFlagsAt);
   header.request_id = load_le<std::uint64_t>(bytes.data() + kRequestAt);
   header.payload_bytes = load_le<std::uint64_t>(bytes.data() + kPayloadBytesAt);
   header.meta_bytes = load_le<std::uint32_t>(bytes.data() + kMetaBytesAt);
   header.meta_crc32c = load_le<std::uint32_t>(bytes.data() + kMetaCrcAt);
-  header.payload_crc32c = load_le<std::uint32_t>(bytes.data() + kPayloadCrcAt);
   if (to_string(header.type) == "UNKNOWN") return corrupt("a frame has an unknown type");
-  if ((header.flags & ~kFlagPayloadChecksum) != 0) return corrupt("a frame has an unknown flag");
-  if (header.flags == 0 && header.payload_crc32c != 0) return corrupt("a frame has a payload checksum without its flag");
+  if (load_le<std::uint16_t>(bytes.data() + kTypeAt + 2) != 0 || load_le<std::uint32_t>(bytes.data() + kMetaCrcAt + 4) != 0)
+    return corrupt("a frame header has reserved bytes that are not zero");
   if (header.meta_bytes > limits::kFrameMetaBytesMax) return corrupt("a frame announces more metadata than is allowed");
   if (header.payload_bytes > limits::kFramePayloadBytesMax) return corrupt("a frame announces more payload than is allowed");
   return header;

@@ -9,8 +9,6 @@
 
 namespace tideline::wire {
 
-inline constexpr std::uint64_t kCapSharedControl = std::uint64_t{1} << 61U;
-
 // Between heartbeats while no response is awaited. One exchange is about 300 bytes with its IP headers: 80 MB a month.
 inline constexpr std::chrono::seconds kIdleHeartbeatPeriod{10};
 inline constexpr std::uint32_t kWatchHoldMsMax = 30'000;
@@ -20,7 +18,7 @@ struct SessionControl {
   enum class Action : std::uint8_t {
     kAttach = 1,  // this becomes a CONTROL connection of the session too; the response is PONG or ERROR
     kDetach = 2,  // as if that connection had closed
-    kCancel = 3,  // CANCEL of the frame's request id, within the session
+    kCancel = 3,  // the session's RUN with the frame's request id, which ends with ERROR kCancelled or its RESULT
   };
   Action action = Action::kAttach;
   SessionId session;

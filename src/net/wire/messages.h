@@ -31,32 +31,16 @@ namespace tideline::wire {
 // The first bytes in both directions, in a layout that no version changes.
 
 inline constexpr std::size_t kHelloBytes = 256;
-inline constexpr std::uint16_t kVersion = 1;     // the newest that this build speaks
-inline constexpr std::uint16_t kVersionMin = 1;  // the oldest
+inline constexpr std::uint16_t kVersion = 2;  // the only one that this build speaks
 
 enum class Role : std::uint8_t { kCaller = 1, kNode = 2 };
 // Tensors and segments on one kind of connection, heartbeats and cancellation on the other, so that these never wait behind bulk.
 enum class ConnectionKind : std::uint8_t { kData = 1, kControl = 2 };
 
-// Bits. Unknown ones are ignored; what both sides have may be used.
+// The optional roles of a node. Unknown bits are ignored.
 enum Capability : std::uint64_t {
-  kCapPayloadChecksum = 1u << 0,  // understands kFlagPayloadChecksum
-  kCapFlow = 1u << 1,             // CREDIT, several RUNs at a time on one connection, INSTALL_PROGRAM, FORWARD
-  kCapCodecs = 1u << 2,           // stages with codecs, tensors in Encoding::kCoded
-  kCapShares = 1u << 3,           // stages with shares
-  kCapAnswers = 1u << 4,          // stages that keep answers, GET_ANSWER; the load in NODE_STATUS
-  kCapManyTensors = 1u << 5,      // more than limits::kFrameTensorsAlways at once; the memory that may be taken in NODE_STATUS
-  kCapStreams = 1u << 6,          // net/wire/stream_messages.h; streams and cameras in NODE_STATUS
-  kCapMeasures = 1u << 7,         // MEASURE_MODEL, GET_PROFILE
-  kCapGates = 1u << 8,            // stages with gates, answers that come early
-  kCapParts = 1u << 9,            // stages that keep a part of their answer
-  kCapCaches = 1u << 10,          // gates that repeat answers, and what a RESULT says of them
-  kCapStreamGates = 1u << 11,     // the same for streams
-  kCapRecalls = 1u << 12,         // stages that read what their node keeps
-  kCapAsks = 1u << 13,            // gates that ask several nodes, streams of groups, and nodes that were missing
-  kCapExpiry = 1u << 14,          // repeated results expire, match the geometry and report their age; motion by region
-  kCapWorkers = 1u << 15,         // `workers` in NODE_STATUS
-  kCapHealth = 1u << 16,          // the clock, the free disk space and the certificate's expiry in NODE_STATUS
+  kCapStreams = 1U << 0U,  // hosts streams (net/wire/stream_messages.h), which an embedded node does not
+  kCapDealer = 1U << 1U,   // runs with --dealer
 };
 
 // Random, made by whoever calls; ties the connections of one caller together along the whole chain.
@@ -69,14 +53,13 @@ SessionId random_session_id();
 
 struct Hello {
   std::uint16_t version_max = kVersion;
-  std::uint16_t version_min = kVersionMin;
+  std::uint16_t version_min = kVersion;
   Role role = Role::kCaller;
   ConnectionKind kind = ConnectionKind::kData;
-  // 0 in a caller's HELLO and in a reply that accepts; else the ErrorCode of the refusal, with `message`.
+  // 0 in a caller's HELLO and in a reply that accepts; else the ErrorCode of the refusal, with `message`. An ERROR frame
+  // follows a refusal, with all fields.
   std::uint16_t status = 0;
-  std::uint64_t capabilities = kCapPayloadChecksum | kCapFlow | kCapCodecs | kCapShares | kCapAnswers | kCapManyTensors |
-                               kCapStreams | kCapMeasures | kCapGates | kCapParts | kCapCaches | kCapStreamGates | kCapRecalls |
-                               kCapAsks | kCapExpiry | kCapWorkers;
+  std::uint64_t capabilities = 0;
   SessionId session;
   std::string name;     // [A-Za-z0-9._-]{1,63}
   std::string message;  // printable ASCII, at most 147 bytes; encode cuts and cleans it
@@ -84,10 +67,16 @@ struct Hello {
 };
 
 Result<std::array<std::byte, kHelloBytes>> encode_hello(const Hello& hello);
-// kCorrupt for a wrong magic, checksum, number or name. Never fails because of the version: that is for agree_version to say.
+// kCorrupt for a wrong magic, checksum, number or name. Never fails because of the version: that is for check_version to say.
 Result<Hello> decode_hello(std::span<const std::byte, kHelloBytes> bytes);
-// The version that both speak; kUnsupported, naming both ranges, when there is none.
-Result<std::uint16_t> agree_version(const Hello& ours, const Hello& theirs);
+// A reply that refuses: `ours` with the error's code and text, which any release can show, and then its ERROR frame.
+Result<std::vector<std::byte>> encode_refusal(Hello ours, const Error& error);
+
+// The refusal of a peer that does not speak kVersion. `who`: "node 'edge'". Its code is kDisconnected, because a site treats
+// such a node as offline: it fails over, and takes the node back after its upgrade.
+Error other_version(std::string_view who, std::uint16_t theirs);
+// other_version(), unless the peer's range of versions includes ours.
+Status check_version(std::string_view who, const Hello& theirs);
 
 // Frames -------------------------------------------------------------------------------------------------------------
 // header (40 bytes) | meta (meta_bytes) | zeros to a multiple of 64 | payload (payload_bytes)
@@ -104,8 +93,6 @@ enum class FrameType : std::uint16_t {
   kSegmentsMissing = 17,
   kPutSegment = 18,
   kSegmentProgress = 19,
-  kInstall = 20,
-  kInstalled = 21,
   kUninstall = 22,
   kUninstalled = 23,
   kInstallProgram = 24,
@@ -117,7 +104,6 @@ enum class FrameType : std::uint16_t {
   kFetchProgress = 30,
   kRun = 32,
   kResult = 33,
-  kCancel = 34,
   kCredit = 35,
   kGetAnswer = 36,
   kAnswerPiece = 37,
@@ -170,23 +156,21 @@ std::string_view to_string(FrameType type);
 inline constexpr std::size_t kFrameHeaderBytes = 40;
 // Where the payload begins. A multiple of 64, so that copies between buffers of that alignment stay aligned all the way.
 inline constexpr std::size_t frame_head_bytes(std::size_t meta_bytes) { return (kFrameHeaderBytes + meta_bytes + 63) / 64 * 64; }
-// payload_crc32c holds the CRC-32C of the payload. Only when both sides have kCapPayloadChecksum.
-inline constexpr std::uint16_t kFlagPayloadChecksum = 1u << 0;
 
 struct FrameHeader {
   FrameType type = FrameType::kError;
-  std::uint16_t flags = 0;
   std::uint64_t request_id = 0;  // an answer has its request's; 0 = about the connection
   std::uint64_t payload_bytes = 0;
   std::uint32_t meta_bytes = 0;
   std::uint32_t meta_crc32c = 0;  // with the zeros after it
-  std::uint32_t payload_crc32c = 0;
   bool operator==(const FrameHeader&) const = default;
 };
 
 // REQUIRES: limits hold (the channel checks them).
 std::array<std::byte, kFrameHeaderBytes> encode_frame_header(const FrameHeader& header);
-// Checks magic, header checksum, type, flags, limits::kFrameMetaBytesMax and limits::kFramePayloadBytesMax.
+// `head`: room for the header, then the meta. Pads it, and writes the header with the meta's length and checksum.
+void complete_frame_head(FrameHeader header, std::vector<std::byte>& head);
+// Checks magic, header checksum, type, limits::kFrameMetaBytesMax and limits::kFramePayloadBytesMax.
 Result<FrameHeader> decode_frame_header(std::span<const std::byte, kFrameHeaderBytes> bytes);
 
 // CRC-32C (Castagnoli), as in RFC 3720; by the processor's instruction where it has one. `seed` continues an earlier piece.
@@ -198,14 +182,11 @@ std::uint32_t crc32c(std::span<const std::byte> bytes, std::uint32_t seed = 0);
 // The end of a request that failed, or of the connection (request id 0).
 struct ErrorMessage {
   static constexpr FrameType kType = FrameType::kError;
-  ErrorCode code = ErrorCode::kInternal;
-  std::string node;     // where it happened; may be empty
-  std::string message;  // printable ASCII, at most limits::kWireMessageBytesMax; encode cuts and cleans it
+  Error error;  // encode cuts its texts, and escapes what is not printable ASCII
   bool operator==(const ErrorMessage&) const = default;
 };
-ErrorMessage to_message(const Error& error, std::string_view node);
-// The Error that a caller sees: "node NAME: message".
-Error to_error(const ErrorMessage& message);
+// An error that blames no node yet gets the sender, `node`, and "node NAME: " as its context. Any other passes unchanged.
+ErrorMessage to_message(Error error, std::string_view node);
 
 // Payload: any bytes up to limits::kPingPayloadBytesMax, ignored. Answered by PONG with `reply_bytes` bytes of payload:
 // round-trip time with none, goodput up or down with many.
@@ -262,27 +243,6 @@ struct SegmentProgress {
   bool operator==(const SegmentProgress&) const = default;
 };
 
-// Prepares one stage of a plan: loads the segment and makes the onward connection. Answered by INSTALLED.
-struct Install {
-  static constexpr FrameType kType = FrameType::kInstall;
-  std::uint64_t epoch = 0;        // of the plan; later plans of a session have greater ones
-  std::uint32_t stage = 0;        // 0..stages-1 along the chain
-  std::uint32_t stages = 1;       // at most limits::kPlanHopsMax
-  std::optional<Sha256> segment;  // none: pass tensors on
-  // What arrives and what leaves; a RUN names its tensors by their index here. Equal for a stage that passes on.
-  std::vector<std::string> inputs;
-  std::vector<std::string> outputs;
-  std::string next_node;  // name and "host:port" of the node of stage+1; both empty at the last stage
-  std::string next_address;
-  bool operator==(const Install&) const = default;
-};
-struct Installed {
-  static constexpr FrameType kType = FrameType::kInstalled;
-  std::uint64_t epoch = 0;
-  std::uint32_t stage = 0;
-  std::uint64_t load_ns = 0;  // 0 when the segment was loaded already
-  bool operator==(const Installed&) const = default;
-};
 // Forgets all stages of the session's plans up to and with `epoch`. Answered by UNINSTALLED.
 struct Uninstall {
   static constexpr FrameType kType = FrameType::kUninstall;
@@ -305,17 +265,6 @@ struct Share {
   bool operator==(const Share&) const = default;
 };
 
-// A capability like those above: StageCache::shared, ProgramStage::relays_sharing and CacheWord::is_shared.
-inline constexpr std::uint64_t kCapSharedCaches = std::uint64_t{1} << 46U;
-// Run::spare_rank, StageTiming::path and StartStream::hedging.
-inline constexpr std::uint64_t kCapHedges = std::uint64_t{1} << 60U;
-// StageTiming::load_percent.
-inline constexpr std::uint64_t kCapLoad = std::uint64_t{1} << 59U;
-// Stages that encode "h264:qpN", and Run::quantiser.
-inline constexpr std::uint64_t kCapQuantiser = std::uint64_t{1} << 39U;
-// MeasureModel::wants_speeds.
-inline constexpr std::uint64_t kCapCoreSpeeds = std::uint64_t{1} << 43U;
-
 // Stages with the same name, `results` and settings use one cache on their node, whoever has installed them.
 struct SharedCache {
   std::string name;          // as a node's
@@ -337,7 +286,7 @@ struct StageCache {
   std::uint8_t eviction = 0;   // Eviction of core/base/cache_rules.h
   std::uint8_t same_by = 0;    // SameBy of models/output/result_type.h: whether a hit was right
   std::uint32_t classes = 1;   // of that rule
-  // Up to kMaxAgeLimitMs; only to a peer with kCapExpiry. 0: the node applies its default, and hits do not report their age.
+  // Up to kMaxAgeLimitMs. 0, only in stored programs: the node applies its default, and hits do not report their age.
   std::uint32_t max_age_ms = 0;
   std::optional<SharedCache> shared = {};  // only with a maximum age; nothing: the cache is for this stage alone
   bool operator==(const StageCache&) const = default;
@@ -428,10 +377,6 @@ struct ProgramStage {
   std::uint8_t early_answers = 0;
   // Caches behind it say what they have done with a request: its call's RESULT may have `caches`.
   bool hears_caches = false;
-  // Some of those caches have a maximum age: the call carries Run::geometry, and hits report their age. Needs kCapExpiry.
-  bool relays_ages = false;
-  // Some of them are shared, so hits may have CacheWord::is_shared. Needs kCapSharedCaches.
-  bool relays_sharing = false;
   bool operator==(const ProgramStage&) const = default;
 };
 // A node's part of a program, whole: all stages of one epoch at once. Answered by PROGRAM_INSTALLED.
@@ -464,8 +409,6 @@ struct Forward {
 };
 // What may be forwarded: management, and nothing that runs.
 bool is_forwardable(FrameType type);
-// The capabilities without which a peer ends the connection at a frame of that type; 0: every peer knows it.
-std::uint64_t capabilities_for(FrameType type);
 
 // kCoded: the payload is the encoded form of core/codec/codec.h, which says the rest itself. Which codec it must be is known at
 // both ends by their stages.
@@ -493,13 +436,13 @@ struct Run {
   std::uint32_t stage = 0;        // which of the plan's stages the receiver runs
   std::uint64_t deadline_us = 0;  // what is left; a duration, because clocks differ. 0 = it is over
   std::vector<WireTensor> tensors;
-  // picture_geometry() of the frame that the tensors come from; 0: none. Only on the way to a cache with a maximum age.
+  // picture_geometry() of the frame that the tensors come from; 0: none. Only in a plan with a cache.
   std::uint64_t geometry = 0;
-  // Above 0: it runs only on workers that no other request wants, and a higher rank goes first. Only to a peer with kCapHedges.
+  // Above 0: it runs only on workers that no other request wants, and a higher rank goes first.
   std::uint16_t spare_rank = 0;
-  // Above 0: the first stage that encodes "h264:qpN" codes this frame with it instead of N. Only to a peer with kCapQuantiser.
+  // Above 0: the first stage that encodes "h264:qpN" codes this frame with it instead of N.
   std::uint8_t quantiser = 0;
-  Urgency urgency = {};  // only to a peer with kCapUrgency
+  Urgency urgency = {};
   bool operator==(const Run&) const = default;
 };
 
@@ -519,7 +462,7 @@ struct StageTiming {
   // Of its tensors, those that arrive and those that leave; with those of a stage that only hands an answer to its call on.
   std::uint64_t decode_ns = 0;
   std::uint64_t encode_ns = 0;
-  // The connection to the next node, as TCP has measured it; 0: unknown. Only to a peer with kCapHedges.
+  // The connection to the next node, as TCP has measured it; 0: unknown.
   struct Path {
     std::uint64_t round_trip_ns = 0;
     std::uint64_t bytes_per_s = 0;
@@ -527,7 +470,7 @@ struct StageTiming {
     bool operator==(const Path&) const = default;
   };
   Path path = {};
-  // The recent utilisation of the node's workers, by all callers. 0: it is below half. Only to a peer with kCapLoad.
+  // The recent utilisation of the node's workers, by all callers. 0: it is below half.
   std::uint8_t load_percent = 0;
   bool operator==(const StageTiming&) const = default;
 };
@@ -562,18 +505,11 @@ struct RunResult {
   std::uint64_t epoch = 0;
   std::vector<WireTensor> tensors;  // indices into the last stage's `outputs`
   std::vector<StageTiming> stages;  // each node appends its own on the way back: the last stage is first
-  // By which gate it came early, and `tensors` are that one's; 0: by none. Only to a peer with kCapGates.
+  // By which gate it came early, and `tensors` are that one's; 0: by none.
   std::uint8_t ending = 0;
-  std::vector<CacheWord> caches;  // only to a peer with kCapCaches
-  std::vector<Absent> absent;     // only to a peer with kCapAsks
+  std::vector<CacheWord> caches;
+  std::vector<Absent> absent;
   bool operator==(const RunResult&) const = default;
-};
-
-// On the control connection; the frame's request id is the request to give up. No answer here: the RUN gets its own, ERROR
-// kCancelled or, when it was done already, RESULT.
-struct Cancel {
-  static constexpr FrameType kType = FrameType::kCancel;
-  bool operator==(const Cancel&) const = default;
 };
 
 // How much a node takes on one DATA connection before it has answered or passed on. With request id 0, from the accepting end as
@@ -645,9 +581,9 @@ struct NodeStatus {
   bool draining = false;
   std::uint64_t segments_dropped = 0;   // from memory, for others
   std::uint64_t segments_reloaded = 0;  // for a request, after that
-  // How much of the last seconds its engine has computed, in millionths; 0 also of a node that does not say.
+  // How much of the last seconds its engine has computed, in millionths.
   std::uint32_t load_ppm = 0;
-  // What segments and engine may take together; 0 also of a node that does not say.
+  // What segments and engine may take together; 0: no limit.
   std::uint64_t memory_max_bytes = 0;
   std::uint32_t streams = 0;  // that it keeps up by itself
   // Their cameras that send no pictures now.
@@ -656,15 +592,14 @@ struct NodeStatus {
     std::string trouble;  // printable ASCII, at most limits::kWireMessageBytesMax
     bool operator==(const CameraAway&) const = default;
   };
-  std::vector<CameraAway> cameras_away;  // at most limits::kNodeConnectionsMax, and only beside `streams`
-  std::uint32_t workers = 1;             // concurrent runs, 1 to limits::kEngineThreadsMax; 1 also of a node without kCapWorkers
-  // With kCapHealth; otherwise 0.
+  std::vector<CameraAway> cameras_away;  // at most limits::kNodeConnectionsMax
+  std::uint32_t workers = 1;             // concurrent runs, 1 to limits::kEngineThreadsMax
   std::uint64_t clock_unix_ms = 0;
   std::uint64_t disk_free_bytes = 0;            // of the store's file system
-  std::uint64_t certificate_expiry_unix_s = 0;  // 0 also without TLS
-  // With kCapUrgency on the whole way to the node; otherwise 0.
-  std::uint64_t capabilities = 0;  // as in its HELLO
-  std::uint32_t reserved_ppm = 0;  // the engine shares of all callers
+  std::uint64_t certificate_expiry_unix_s = 0;  // 0 without TLS
+  std::uint32_t reserved_ppm = 0;               // the engine shares of all callers
+  double slowdown = 1;                          // by which it emulates a slower host
+  bool is_optimised = true;                     // its build
   bool operator==(const NodeStatus&) const = default;
 };
 
@@ -709,7 +644,6 @@ struct MeasureModel {
   std::uint32_t cut_width = 1;
   std::vector<std::string> codecs;  // whose answers are measured at every cut; none: the usual codecs, as far as the time goes
   std::uint32_t time_ms = 20'000;   // 1 to kMeasureTimeMsMax
-  bool wants_speeds = false;        // only to a peer with kCapCoreSpeeds
   bool operator==(const MeasureModel&) const = default;
 };
 // How far a measurement is, and the profile from that byte on once it is done. Answered by PROFILE_PIECE, or by the ERROR with
@@ -731,7 +665,7 @@ struct ProfilePiece {
   Sha256 machine;              // of the node's processors: times are of such a machine
   std::uint32_t threads = 0;   // of one run
   std::string engine;          // "ONNX Runtime 1.30.0"
-  // In the response to `wants_speeds` without files: the workers whose cores a lone run may take. 0: its threads are fixed.
+  // In the response to a request without files: the workers whose cores a lone run may take. 0: its threads are fixed.
   std::uint32_t cores = 0;
   bool operator==(const ProfilePiece&) const = default;
 };

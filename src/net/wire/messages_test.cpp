@@ -12,6 +12,7 @@
 
 #include "net/wire/codec.h"
 #include "net/wire/samples.h"
+#include "net/wire/stored_messages.h"
 
 namespace tideline::wire {
 namespace {
@@ -26,11 +27,10 @@ std::vector<std::byte> encoded(const Message& message) {
 
 template <class Message>
 class EveryMessage : public testing::Test {};
-using AllMessages =
-    testing::Types<ErrorMessage, Ping, Pong, Goodbye, HasSegments, SegmentsMissing, PutSegment, SegmentProgress, Install,
-                   Installed, Uninstall, Uninstalled, InstallProgram, ProgramInstalled, Forward, Run, RunResult, Cancel, Credit,
-                   GetAnswer, AnswerPiece, GetStatus, NodeStatus, HireWorkers, WorkersHired, StartStream, EndStream, ReadStreams,
-                   StreamNews, MeasureModel, GetProfile, ProfilePiece>;
+using AllMessages = testing::Types<ErrorMessage, Ping, Pong, Goodbye, HasSegments, SegmentsMissing, PutSegment, SegmentProgress,
+                                   Uninstall, Uninstalled, InstallProgram, ProgramInstalled, Forward, Run, RunResult, Credit,
+                                   GetAnswer, AnswerPiece, GetStatus, NodeStatus, HireWorkers, WorkersHired, StartStream,
+                                   EndStream, ReadStreams, StreamNews, MeasureModel, GetProfile, ProfilePiece>;
 TYPED_TEST_SUITE(EveryMessage, AllMessages);
 
 TYPED_TEST(EveryMessage, ComesBackAsItWas) {
@@ -78,8 +78,8 @@ TYPED_TEST(EveryMessage, DamagedIsAnErrorOrAnotherValidMessage) {
       meta[samples.number(meta.size() - 1)] = static_cast<std::byte>(samples.number(255));
     const auto back = decode<TypeParam>(meta, samples.payload_for(sample));
     if (back) {
-      // One message has one encoding: what was accepted is written as it was read.
-      ASSERT_TRUE(encoded(*back) == meta) << "seed " << seed;
+      // What was accepted can be passed on.
+      ASSERT_TRUE(decode<TypeParam>(encoded(*back), samples.payload_for(sample)).value() == *back) << "seed " << seed;
     } else {
       ASSERT_EQ(back.error().code, ErrorCode::kCorrupt) << "seed " << seed;
     }
@@ -104,9 +104,9 @@ TYPED_TEST(EveryMessage, HasAPayloadOfItsOwnSizeOnly) {
   EXPECT_EQ(back.error().code, ErrorCode::kCorrupt);
 }
 
-// System: frames of protocol version 1 as they were written to fuzz/seeds/frame. Expectation: every one is still read, and
+// System: frames of this protocol version as they were written to fuzz/seeds/frame. Expectation: every one is still read, and
 // written as it was: a field that moves in the encoder and the decoder alike would not be noticed otherwise.
-TYPED_TEST(EveryMessage, IsReadAsVersion1WroteIt) {
+TYPED_TEST(EveryMessage, IsReadAsItWasRecorded) {
   const char* source = std::getenv("TIDELINE_SOURCE_DIR");
   if (source == nullptr) GTEST_SKIP() << "TIDELINE_SOURCE_DIR is not set; ctest sets it";
   std::ifstream file(std::string(source) + "/fuzz/seeds/frame/" + std::string(to_string(TypeParam::kType)), std::ios::binary);
@@ -123,24 +123,46 @@ TYPED_TEST(EveryMessage, IsReadAsVersion1WroteIt) {
   EXPECT_TRUE(std::ranges::equal(encoded(*message), meta));
 }
 
+Error relayed(const Error& error, const char* node) { return decode<ErrorMessage>(encoded(to_message(error, node)), 0)->error; }
+
 TEST(Error, IsCleanedAndCutRatherThanRefused) {
-  ErrorMessage error = to_message({ErrorCode::kOverloaded, "a\nb\x1b[31m" + std::string(1000, 'x')}, "not a name!");
-  EXPECT_EQ(error.node, "");
-  const auto back = decode<ErrorMessage>(encoded(error), 0);
-  ASSERT_TRUE(back) << back.error().message;
-  EXPECT_EQ(back->message.size(), limits::kWireMessageBytesMax);
-  EXPECT_THAT(back->message, testing::StartsWith("a?b?[31mxxx"));
-  EXPECT_EQ(back->code, ErrorCode::kOverloaded);
-  EXPECT_EQ(to_error({ErrorCode::kNotFound, "edge", "no segment"}).message, "node edge: no segment");
+  const Error back =
+      relayed(with_fix({ErrorCode::kOverloaded, "a\nb\x1b[31m" + std::string(5000, 'x'), {}, "[::1]:7411"}, "wait"), "edge");
+  EXPECT_EQ(back.node, "");
+  EXPECT_EQ(back.message.size(), limits::kWireErrorBytesMax);
+  EXPECT_THAT(back.message, testing::StartsWith("a?b?[31mxxx"));
+  EXPECT_EQ(back.fix, "wait");
 }
 
-TEST(Error, KeepsItsReasonThroughARelay) {
-  Error error{ErrorCode::kOverloaded, std::string(1000, 'x'), ErrorReason::kDraining};
-  for (const char* node : {"cloud", "gateway"}) {
-    error = to_error(decode<ErrorMessage>(encoded(to_message(error, node)), 0).value());
-    EXPECT_EQ(error.reason, ErrorReason::kDraining);
-  }
-  EXPECT_EQ(to_error({ErrorCode::kUnauthenticated, "edge", "expired"}).reason, ErrorReason::kReportedByNode);
+TEST(Error, NamesItsOriginOnceAndKeepsAllFieldsThroughARelay) {
+  const FilePlace place{"copy [model] 2.yaml", 4, 7, "input.size"};
+  const Error made = with_fix(with_place({ErrorCode::kOverloaded, "too large", ErrorReason::kMemoryLimit}, place), "reduce it");
+  const Error direct = relayed(made, "cloud");
+  EXPECT_EQ(direct, (Error{made.code, "node cloud: copy [model] 2.yaml:4:7: input.size: too large; reduce it", made.reason,
+                           "cloud", "reduce it", place, "too large"}));
+  EXPECT_EQ(relayed(direct, "gateway"), direct);
+}
+
+TEST(Error, AnUnknownReasonIsNone) {
+  auto meta = encoded(ErrorMessage{{ErrorCode::kOverloaded, "", ErrorReason::kDraining}});
+  *std::ranges::find(meta, std::byte{'d'}) = std::byte{'t'};
+  EXPECT_EQ(decode<ErrorMessage>(meta, 0)->error, (Error{ErrorCode::kOverloaded, ""}));
+}
+
+TEST(StoredResult, ComesBackAsItWasAndOnlyWhole) {
+  int count = 0;
+  for (unsigned seed = 0; seed < 100; ++seed)
+    for (const StreamNews::Stream& stream : Samples(seed).make<StreamNews>().streams)
+      for (const StreamAnswer& answer : stream.answers) {
+        const StoredResult result{answer, stream.run, stream.damaged};
+        std::vector<std::byte> head;
+        ASSERT_TRUE(encode_stored(result, head));
+        ASSERT_EQ(decode_stored(head, payload_bytes_of(answer)).value(), result) << "seed " << seed;
+        EXPECT_FALSE(decode_stored(head, payload_bytes_of(answer) + 1));
+        EXPECT_FALSE(decode_stored(std::span(head).first(head.size() - 1), payload_bytes_of(answer)));
+        ++count;
+      }
+  EXPECT_GT(count, 100);
 }
 
 TEST(Run, TensorSizeMustBeWhatTypeAndShapeSay) {
@@ -253,29 +275,6 @@ TEST(InstallProgram, SharesTravelOnlyWhereThereAreAny) {
   EXPECT_TRUE(refused({.burst_ms = 1}, true));
 }
 
-TEST(RunResult, TimesOfCodingComeBehindTheRestAndOnlyWhereThereAreAny) {
-  Samples samples(3);
-  RunResult result{.epoch = 1, .tensors = samples.tensors()};
-  for (const char* name : {"server", "gateway", "camera"}) result.stages.push_back({.node = name, .compute_ns = 5});
-  const auto payload = samples.payload_for(result);
-  const auto plain = encoded(result);
-  result.stages[0].decode_ns = 7;
-  result.stages[2].encode_ns = 9;
-  const auto timed = encoded(result);
-  EXPECT_EQ(timed.size(), plain.size() + 2 + 2 * 18);
-  const auto back = decode<RunResult>(timed, payload);
-  ASSERT_TRUE(back) << back.error().message;
-  EXPECT_EQ(*back, result);
-  for (std::size_t size = plain.size() + 1; size < timed.size(); ++size)
-    EXPECT_FALSE(decode<RunResult>(std::span(timed).first(size), payload)) << size;
-  // A stage that is not there, one twice, none at all, nothing to say.
-  for (const auto& [at, value] : std::vector<std::pair<std::size_t, int>>{{2, 3}, {20, 0}, {0, 0}, {4, 0}}) {
-    auto damaged = timed;
-    damaged[plain.size() + at] = static_cast<std::byte>(value);
-    EXPECT_FALSE(decode<RunResult>(damaged, payload)) << at;
-  }
-}
-
 ProgramStage gated_stage() {
   ProgramStage stage{
       .id = 1, .inputs = {"x"}, .outputs = {"z"}, .calls = true, .next = 2, .next_node = "b", .next_address = "b:1"};
@@ -359,34 +358,13 @@ void expect_round_trip(const Message& message) {
   EXPECT_EQ(*back, message);
 }
 
-TEST(Hedges, RanksAndPathsFollowTheReleasedFields) {
-  const auto check = []<class Message>(const Message& plain, const Message& extended) {
-    std::vector<std::byte> before;
-    std::vector<std::byte> after;
-    ASSERT_TRUE(encode(plain, before) && encode(extended, after));
-    EXPECT_TRUE(std::ranges::equal(before, std::span(after).first(before.size())));
-    EXPECT_EQ(decode<Message>(after, 0).value(), extended);
-    after.pop_back();
-    EXPECT_FALSE(decode<Message>(after, 0));
-  };
-  check(wire::Run{}, wire::Run{.spare_rank = 3});
-  check(RunResult{.stages = {{.node = "a"}}}, RunResult{.stages = {{.node = "a", .path = {1, 2, 3}}}});
-  check(RunResult{.stages = {{.node = "a", .path = {1, 2, 3}}, {.node = "b"}}},
-        RunResult{.stages = {{.node = "a", .path = {1, 2, 3}, .load_percent = 90}, {.node = "b"}}});
+TEST(Video, AQuantiserIsInRange) {
+  for (const std::uint8_t valid : {0, 10, 51}) expect_round_trip(wire::Run{.quantiser = valid});
+  std::vector<std::byte> bytes;
+  for (const std::uint8_t invalid : {9, 52}) EXPECT_FALSE(encode(wire::Run{.quantiser = invalid}, bytes)) << invalid;
 }
 
-TEST(Video, AQuantiserFollowsTheRank) {
-  for (const wire::Run& run : {wire::Run{.quantiser = 10}, wire::Run{.geometry = 77, .spare_rank = 3, .quantiser = 51}}) {
-    expect_round_trip(run);
-    auto bytes = encoded(run);
-    for (const int invalid : {0, 9, 52}) {
-      bytes.back() = static_cast<std::byte>(invalid);
-      EXPECT_FALSE(decode<wire::Run>(bytes, 0)) << invalid;
-    }
-  }
-}
-
-TEST(Urgency, FollowsTheQuantiserAndNeedsADeadlineToDrop) {
+TEST(Urgency, NeedsADeadlineToDrop) {
   const wire::Urgency full{.has_deadline = true,
                            .may_drop = true,
                            .is_guaranteed = true,
@@ -399,10 +377,9 @@ TEST(Urgency, FollowsTheQuantiserAndNeedsADeadlineToDrop) {
   std::vector<std::byte> bytes;
   EXPECT_FALSE(encode(wire::Run{.urgency = {.may_drop = true}}, bytes));
   expect_round_trip(wire::Run{.urgency = {.cores = CoreUse::kAll}});
-  expect_round_trip(wire::MeasureModel{.wants_speeds = true});
   expect_round_trip(wire::ProfilePiece{.cores = 4});
   bytes = encoded(wire::Run{.urgency = {.cores = CoreUse::kOne}});
-  bytes.back() = std::byte{0};
+  bytes.back() = std::byte{9};
   EXPECT_FALSE(decode<wire::Run>(bytes, 0));
 }
 
@@ -412,21 +389,18 @@ TEST(Expiry, AgesAndGeometryTravelOnlyWhereThereAreAny) {
   stage.hears_caches = true;
   const std::size_t plain = encoded(InstallProgram{.epoch = 1, .stages = {stage}}).size();
   stage.gates[0].cache->max_age_ms = kMaxAgeLimitMs;
-  stage.relays_ages = true;
   expect_round_trip(InstallProgram{.epoch = 1, .stages = {stage}});
-  EXPECT_EQ(encoded(InstallProgram{.epoch = 1, .stages = {stage}}).size(), plain + 4 + 1);
+  EXPECT_EQ(encoded(InstallProgram{.epoch = 1, .stages = {stage}}).size(), plain + 4);
   std::vector<std::byte> meta;
   ++stage.gates[0].cache->max_age_ms;
   EXPECT_FALSE(encode(InstallProgram{.epoch = 1, .stages = {stage}}, meta));
 
   expect_round_trip(wire::Run{.geometry = 77});
-  EXPECT_EQ(encoded(wire::Run{.geometry = 77}).size(), encoded(wire::Run{}).size() + 8);
   expect_round_trip(RunResult{.caches = {{.cache = 1, .age_ms = 0}, {.cache = 2, .what = CacheWord::What::kRight}}});
   EXPECT_FALSE(encode(RunResult{.caches = {{.what = CacheWord::What::kWrong, .age_ms = 5}}}, meta));
 
   stage.gates[0].cache->max_age_ms = 1;
   stage.gates[0].cache->shared = SharedCache{.name = "lobby", .results = sha256("results"), .member = 7};
-  stage.relays_sharing = true;
   expect_round_trip(InstallProgram{.epoch = 1, .stages = {stage}});
   stage.gates[0].cache->max_age_ms = 0;
   EXPECT_FALSE(encode(InstallProgram{.epoch = 1, .stages = {stage}}, meta));
@@ -515,66 +489,6 @@ TEST(InstallProgram, GatesMayAskOthers) {
   EXPECT_TRUE(refused(1, [](StageAsk& ask) { ask.endings = 65; }));
 }
 
-TEST(RunResult, WhoIsMissingStandsLast) {
-  Samples samples(5);
-  RunResult result{.epoch = 1, .tensors = samples.tensors()};
-  result.stages.push_back({.node = "gateway", .compute_ns = 5});
-  const auto payload = samples.payload_for(result);
-  result.absent = {{.gate = 2, .node = "camera-3", .code = ErrorCode::kDeadlineExceeded, .message = "did not answer in time"}};
-  for (const bool has_caches : {false, true}) {
-    if (has_caches) result.caches = {{.cache = 2, .what = CacheWord::What::kWrong}};
-    const auto with = encoded(result);
-    const auto back = decode<RunResult>(with, payload);
-    ASSERT_TRUE(back) << back.error().message;
-    EXPECT_EQ(*back, result);
-    for (std::size_t size = with.size() - 30; size < with.size(); ++size)
-      EXPECT_FALSE(decode<RunResult>(std::span(with).first(size), payload)) << size;
-  }
-}
-
-TEST(RunResult, WhatCachesSayStandsLast) {
-  Samples samples(4);
-  RunResult result{.epoch = 1, .tensors = samples.tensors()};
-  result.stages.push_back({.node = "gateway", .compute_ns = 5});
-  const auto payload = samples.payload_for(result);
-  for (const int ending : {0, 3}) {
-    result.ending = static_cast<std::uint8_t>(ending);
-    result.caches = {{.cache = 2, .what = CacheWord::What::kWrong}, {.cache = 0, .what = CacheWord::What::kAnswered}};
-    const auto with = encoded(result);
-    const auto back = decode<RunResult>(with, payload);
-    ASSERT_TRUE(back) << back.error().message;
-    EXPECT_EQ(*back, result);
-    auto unknown = with;
-    unknown.back() = std::byte{4};
-    EXPECT_FALSE(decode<RunResult>(unknown, payload));
-    // None at all are not announced.
-    EXPECT_FALSE(decode<RunResult>(std::span(with).first(with.size() - 4), payload));
-  }
-}
-
-TEST(RunResult, AnEarlyAnswerSaysSoBehindTheRest) {
-  Samples samples(3);
-  RunResult result{.epoch = 1, .tensors = samples.tensors()};
-  result.stages.push_back({.node = "gateway", .compute_ns = 5});
-  const auto payload = samples.payload_for(result);
-  for (const std::uint64_t coding : {0, 7}) {
-    result.ending = 0;
-    result.stages[0].encode_ns = coding;
-    const auto plain = encoded(result);
-    result.ending = 3;
-    const auto early = encoded(result);
-    EXPECT_EQ(early.size(), plain.size() + (coding == 0 ? 3 : 1));
-    const auto back = decode<RunResult>(early, payload);
-    ASSERT_TRUE(back) << back.error().message;
-    EXPECT_EQ(*back, result);
-    auto by_none = early;
-    by_none.back() = std::byte{0};
-    EXPECT_FALSE(decode<RunResult>(by_none, payload));
-    by_none.back() = std::byte{200};
-    EXPECT_FALSE(decode<RunResult>(by_none, payload));
-  }
-}
-
 TEST(StreamSinks, TravelOnlyWhereThereAreAnyAndHaveLimits) {
   const auto round_trip = [](const auto& message, std::uint64_t payload_bytes) {
     std::vector<std::byte> meta;
@@ -652,13 +566,10 @@ TEST(StreamTerms, AStartCarriesClaimDescriptionAndFallback) {
   EXPECT_FALSE(encode(EndStream{.id = {}, .claim = FleetClaim{.fleet = {}, .term = 0}}, meta));
 }
 
-// It is a trailer, which a reader of an earlier release does not get: a message that ends before it is whole.
-TEST(StreamLoad, FollowsTheNewsAndIsReadBack) {
+TEST(StreamLoad, IsReadBack) {
   StreamNews news{.streams = {{.index = 1}, {.index = 2}}};
-  const std::size_t plain_bytes = encoded(news).size();
   news.streams[1].load = {.format = {.width = 1920, .height = 1080, .is_scaled = true, .jpeg_bytes = 20'000}, .cores = 0.25};
   const auto meta = encoded(news);
-  EXPECT_GT(meta.size(), plain_bytes);
   EXPECT_EQ(decode<StreamNews>(meta, 0).value(), news);
   EXPECT_FALSE(decode<StreamNews>(std::span(meta).first(meta.size() - 1), 0));
 }
@@ -667,32 +578,6 @@ TEST(List, CannotAnnounceMoreThanItsBytes) {
   // 1024 hashes announced, none there: nothing may be reserved for them.
   const std::byte bytes[] = {std::byte{0}, std::byte{4}};
   EXPECT_FALSE(decode<HasSegments>(bytes, 0));
-}
-
-TEST(Install, StagesAndNextNodeMustFit) {
-  Install install{.epoch = 1,
-                  .stage = 0,
-                  .stages = 2,
-                  .segment = Sha256{},
-                  .inputs = {"x"},
-                  .outputs = {"y"},
-                  .next_node = "edge",
-                  .next_address = "a:1"};
-  std::vector<std::byte> meta;
-  EXPECT_TRUE(encode(install, meta));
-  install.stage = 1;
-  EXPECT_FALSE(encode(install, meta)) << "the last stage has no next node";
-  install.next_node = install.next_address = "";
-  EXPECT_TRUE(encode(install, meta));
-  install.stage = 2;
-  EXPECT_FALSE(encode(install, meta));
-  install.stage = 1;
-  install.segment.reset();
-  EXPECT_FALSE(encode(install, meta)) << "passing on cannot rename";
-  install.outputs = install.inputs;
-  EXPECT_TRUE(encode(install, meta));
-  install.outputs = install.inputs = std::vector<std::string>(20, std::string(4000, 'n'));
-  EXPECT_FALSE(encode(install, meta)) << "over the limit of a meta";
 }
 
 // An answer that is wanted nowhere: only a stage that answers may make nothing.
@@ -734,13 +619,7 @@ TEST(Crc32c, TableAndInstructionAgreeAndPiecesJoin) {
 }
 
 FrameHeader sample_header() {
-  return {.type = FrameType::kRun,
-          .flags = kFlagPayloadChecksum,
-          .request_id = 0x0102030405060708,
-          .payload_bytes = 602112,
-          .meta_bytes = 77,
-          .meta_crc32c = 1,
-          .payload_crc32c = 2};
+  return {.type = FrameType::kRun, .request_id = 0x0102030405060708, .payload_bytes = 602112, .meta_bytes = 77, .meta_crc32c = 1};
 }
 
 TEST(FrameHeader, ComesBackAsItWas) {
@@ -761,7 +640,7 @@ TEST(FrameHeader, EveryFlippedBitIsNoticed) {
 }
 
 // With a right checksum, as a liar would write it.
-TEST(FrameHeader, LimitsUnknownTypesAndFlagsAreRefused) {
+TEST(FrameHeader, LimitsAndUnknownTypesAreRefused) {
   const auto refused = [](auto change) {
     FrameHeader header = sample_header();
     change(header);
@@ -774,8 +653,6 @@ TEST(FrameHeader, LimitsUnknownTypesAndFlagsAreRefused) {
   EXPECT_TRUE(refused([](auto& h) { h.meta_bytes = limits::kFrameMetaBytesMax + 1; }));
   EXPECT_TRUE(refused([](auto& h) { h.type = static_cast<FrameType>(0); }));
   EXPECT_TRUE(refused([](auto& h) { h.type = static_cast<FrameType>(9999); }));
-  EXPECT_TRUE(refused([](auto& h) { h.flags = 2; }));
-  EXPECT_TRUE(refused([](auto& h) { h.flags = 0; })) << "a checksum without its flag";
 }
 
 Hello sample_hello() {
@@ -844,136 +721,43 @@ TEST(Hello, WrongNamesRolesAndRestsAreRefusedThoughTheChecksumIsRight) {
   EXPECT_TRUE(refused(251, 1)) << "rest not zero";
 }
 
-TEST(Hello, VersionsAreAgreedOrBothRangesNamed) {
-  Hello a, b;
-  a.name = "a";
-  b.name = "b";
-  a.version_min = 1, a.version_max = 3;
-  b.version_min = 2, b.version_max = 5;
-  EXPECT_EQ(agree_version(a, b).value(), 3);
-  EXPECT_EQ(agree_version(b, a).value(), 3);
-  b.version_min = 4;
-  for (const auto& none : {agree_version(a, b), agree_version(b, a)}) {
-    ASSERT_FALSE(none);
-    EXPECT_EQ(none.error().code, ErrorCode::kUnsupported);
-    EXPECT_THAT(none.error().message, testing::AllOf(testing::HasSubstr("1 to 3"), testing::HasSubstr("4 to 5")));
-  }
+TEST(Hello, OnlyARangeWithOurVersionIsAccepted) {
+  EXPECT_TRUE(check_version("node 'a'", Hello{}));
+  EXPECT_TRUE(check_version("node 'a'", {.version_max = 3, .version_min = 1}));
+  const Error older = check_version("node 'a'", {.version_max = 1, .version_min = 1}).error();
+  EXPECT_EQ(older.reason, ErrorReason::kOtherVersion);
+  EXPECT_EQ(older.message,
+            "node 'a' speaks protocol 1, and this release protocol 2; upgrade and restart Tideline on that machine "
+            "(docs/operate/upgrade.md)");
+  EXPECT_EQ(check_version("node 'a'", {.version_max = 5, .version_min = 3}).error().message,
+            "node 'a' speaks protocol 3, and this release protocol 2; upgrade and restart Tideline on all machines "
+            "(docs/operate/upgrade.md)");
 }
 
 TEST(Session, IdsDiffer) { EXPECT_NE(random_session_id(), random_session_id()); }
 
-// Behind the rest, and only where there is something to say: those that know nothing of it read the others.
-TEST(NodeStatusTail, CountsOfDroppedSegments) {
-  Samples samples(9);
-  NodeStatus status = samples.make<NodeStatus>();
-  const auto without = encoded(status);
-  status.segments_reloaded = 3;
-  const auto with = encoded(status);
-  EXPECT_EQ(with.size(), without.size() + 16);
-  const auto back = decode<NodeStatus>(with, 0);
-  ASSERT_TRUE(back);
-  EXPECT_EQ(*back, status);
-  for (std::size_t size = without.size() + 1; size < with.size(); ++size)
-    EXPECT_FALSE(decode<NodeStatus>(std::span(with).first(size), 0)) << size;
-  auto nothing = with;
-  std::fill(nothing.begin() + static_cast<std::ptrdiff_t>(without.size()), nothing.end(), std::byte{0});
-  EXPECT_FALSE(decode<NodeStatus>(nothing, 0)) << "one message has one encoding";
-}
-
-TEST(NodeStatusTail, StreamsStandBehindTheRest) {
-  Samples samples(11);
-  NodeStatus status = samples.make<NodeStatus>();
-  const auto without = encoded(status);
-  status.streams = 2;
-  status.cameras_away = {{"door", "it refuses the password"}};
-  for (const std::uint64_t memory : {0, 5}) {
-    status.memory_max_bytes = memory;
-    const auto with = encoded(status);
-    const auto back = decode<NodeStatus>(with, 0);
-    ASSERT_TRUE(back) << back.error().message;
-    EXPECT_EQ(*back, status);
-    for (std::size_t size = without.size() + 1; size < with.size(); ++size) {
-      const auto cut = decode<NodeStatus>(std::span(with).first(size), 0);
-      EXPECT_TRUE(!cut || memory > 0) << size;
-    }
-  }
-}
-
-TEST(NodeStatusTail, WorkersFollowTheStreamsAndDefaultToOne) {
-  NodeStatus status = Samples(12).make<NodeStatus>();
-  EXPECT_EQ(decode<NodeStatus>(encoded(status), 0)->workers, 1U);
-  status.workers = 8;
-  for (const std::uint32_t streams : {0, 2}) {
-    status.streams = streams;
-    const auto back = decode<NodeStatus>(encoded(status), 0);
-    ASSERT_TRUE(back) << back.error().message;
-    EXPECT_EQ(*back, status);
-  }
-  for (const std::uint32_t workers : {0, limits::kEngineThreadsMax + 1}) {
-    status.workers = workers;
-    std::vector<std::byte> meta;
-    EXPECT_FALSE(encode(status, meta)) << workers;
-  }
-}
-
-TEST(NodeStatusTail, CapabilitiesAndReservationsFollowTheHealth) {
-  NodeStatus status = Samples(13).make<NodeStatus>();
-  add_sample_health(status);
-  auto zeros = encoded(status);
-  status.capabilities = kCapUrgency;
-  status.reserved_ppm = 400'000;
-  const auto with = encoded(status);
-  ASSERT_EQ(with.size(), zeros.size() + 12);
-  EXPECT_EQ(decode<NodeStatus>(with, 0).value(), status);
-  zeros.resize(with.size());
-  EXPECT_FALSE(decode<NodeStatus>(zeros, 0)) << "one message has one encoding";
-}
-
-TEST(NodeStatusTail, HealthFollowsTheWorkers) {
-  NodeStatus status = Samples(13).make<NodeStatus>();
-  status.workers = 2;
-  const auto without = encoded(status);
-  add_sample_health(status);
-  const auto with = encoded(status);
-  EXPECT_EQ(with.size(), without.size() + 24);
-  for (std::size_t size = without.size() + 1; size < with.size(); ++size)
-    EXPECT_FALSE(decode<NodeStatus>(std::span(with).first(size), 0)) << size;
-  auto zeros = without;
-  zeros.resize(with.size());
-  EXPECT_FALSE(decode<NodeStatus>(zeros, 0)) << "one message has one encoding";
-
-  // A plain node with one worker and a full disk.
-  NodeStatus sparse = Samples(13).make<NodeStatus>();
-  sparse.clock_unix_ms = 1;
-  for (const NodeStatus& each : {status, sparse}) EXPECT_EQ(decode<NodeStatus>(encoded(each), 0).value(), each);
-
-  std::vector<NodeStatus> invalid(3, status);
-  invalid[0].clock_unix_ms = 0;
-  invalid[1].clock_unix_ms = std::uint64_t{1} << 63U;
-  invalid[2].certificate_expiry_unix_s = std::uint64_t{1} << 63U;
+TEST(NodeStatus, ImpossibleValuesAreRefused) {
+  std::vector<NodeStatus> invalid(7, Samples(13).make<NodeStatus>());
+  invalid[0].workers = 0;
+  invalid[1].workers = limits::kEngineThreadsMax + 1;
+  invalid[2].clock_unix_ms = std::uint64_t{1} << 63U;
+  invalid[3].certificate_expiry_unix_s = std::uint64_t{1} << 63U;
+  invalid[4].load_ppm = 1'000'001;
+  invalid[5].slowdown = 0;
+  invalid[6].slowdown = std::nan("");
   for (const NodeStatus& each : invalid) {
     std::vector<std::byte> meta;
     EXPECT_FALSE(encode(each, meta));
   }
 }
 
-TEST(NodeStatusTail, TheLoadStandsBehindTheCounts) {
-  Samples samples(10);
-  NodeStatus status = samples.make<NodeStatus>();
-  const auto without = encoded(status);
-  for (const std::uint64_t dropped : {0, 4}) {
-    status.segments_dropped = dropped;
-    status.load_ppm = 420'000;
-    const auto with = encoded(status);
-    EXPECT_EQ(with.size(), without.size() + 20);
-    const auto back = decode<NodeStatus>(with, 0);
-    ASSERT_TRUE(back);
-    EXPECT_EQ(*back, status);
-    status.load_ppm = 0;
-  }
-  status.load_ppm = 1'000'001;
-  std::vector<std::byte> meta;
-  EXPECT_FALSE(encode(status, meta));
+// This seed is as release 1.3.0 stored it, with three flags that now mean nothing.
+TEST(InstallProgram, AStoredSharedCacheIsRead) {
+  const char* source = std::getenv("TIDELINE_SOURCE_DIR");
+  if (source == nullptr) GTEST_SKIP() << "TIDELINE_SOURCE_DIR is not set; ctest sets it";
+  const ProgramStage stage = stream_seed<InstallProgram>(source, "-shared-cache").stages.at(0);
+  EXPECT_TRUE(stage.hears_caches);
+  EXPECT_EQ(stage.gates.at(1).cache.value().shared, (SharedCache{"lobby", sha256("results"), 7}));
 }
 
 }  // namespace

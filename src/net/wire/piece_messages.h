@@ -10,9 +10,6 @@
 
 namespace tideline::wire {
 
-inline constexpr std::uint64_t kCapPieces = std::uint64_t{1} << 62U;
-inline constexpr std::uint64_t kCapFetch = std::uint64_t{1} << 58U;
-
 // An interrupted upload loses less than one piece to the next file with the same weights.
 inline constexpr std::uint32_t kPieceBytesMax = 64U << 10U;
 // They fit into one meta, also inside FORWARD. One message makes a node copy 64 MiB at most.

@@ -9,9 +9,6 @@
 
 namespace tideline::wire {
 
-inline constexpr std::uint64_t kCapPrivate = std::uint64_t{1} << 44U;  // understands these messages
-inline constexpr std::uint64_t kCapDealer = std::uint64_t{1} << 45U;   // runs with --dealer
-
 // Bounds how long a stalled request holds a server's memory.
 inline constexpr std::uint32_t kPrivateTimeoutMsMax = 3'600'000;
 

@@ -1,6 +1,6 @@
 #include "net/wire/reserve.h"
 
-#include "net/wire/coding.h"
+#include "net/wire/stored_coding.h"
 
 namespace tideline::wire {
 
@@ -30,9 +30,7 @@ void visit(Codec& codec, Ref<Codec, Reserve> message) {
     each.flag(has_share);
     if (has_share) visit_share<Codec>(each, stage.share, true);
   });
-  if (!has_trailer(codec, message.claim.has_value())) return;
-  if constexpr (Codec::kReading) message.claim.emplace();
-  if (message.claim) visit_claim<Codec>(codec, *message.claim);
+  visit_optional(codec, message.claim, visit_claim<Codec>);
 }
 
 template <>

@@ -12,10 +12,7 @@
 
 namespace tideline::wire {
 
-// The sessions of one account share a reservation, and the node accepts RESERVE.
-inline constexpr std::uint64_t kCapAccounts = std::uint64_t{1} << 49U;
-
-// The first half of a session's id is its account, so that nodes of any release pass it on.
+// The first half of a session's id is its account. The sessions of one account share a reservation.
 std::uint64_t account_of(const SessionId& session);
 // The other half is random. With account 0 all of it is, so the session has an account of its own.
 SessionId new_session_in(std::uint64_t account);

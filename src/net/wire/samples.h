@@ -5,6 +5,7 @@
 #include <random>
 
 #include "core/base/cache_rules.h"
+#include "core/base/error_reason.h"
 #include "net/wire/messages.h"
 #include "net/wire/stream_messages.h"
 
@@ -83,7 +84,13 @@ class Samples {
 
 template <>
 inline ErrorMessage Samples::make() {
-  return {static_cast<ErrorCode>(1 + number(9)), number(1) == 0 ? "" : name(), message(limits::kWireMessageBytesMax)};
+  Error error{static_cast<ErrorCode>(1 + number(11)), message(limits::kWireErrorBytesMax),
+              static_cast<ErrorReason>(number(static_cast<unsigned>(ErrorReason::kZeroFeature))), number(1) == 0 ? "" : name()};
+  if (number(1) == 0) return {error};
+  error.fix = message(limits::kWireMessageBytesMax);
+  error.cause = message(100);
+  error.place = FilePlace{message(100), number32(), number32(), message(100)};
+  return {error};
 }
 template <>
 inline Ping Samples::make() {
@@ -115,27 +122,6 @@ inline PutSegment Samples::make() {
 template <>
 inline SegmentProgress Samples::make() {
   return {hash(), number(std::uint64_t{1} << 32), number(1) == 0};
-}
-template <>
-inline Install Samples::make() {
-  Install sample{.epoch = number64(), .stages = 1 + static_cast<std::uint32_t>(number(limits::kPlanHopsMax - 1))};
-  sample.stage = static_cast<std::uint32_t>(number(sample.stages - 1));
-  for (auto i = number(3); i > 0; --i) sample.inputs.push_back(text(number(9) == 0 ? limits::kWireTextBytesMax : 20));
-  if (number(2) == 0) {
-    sample.outputs = sample.inputs;
-  } else {
-    sample.segment = hash();
-    for (auto i = number(3); i > 0; --i) sample.outputs.push_back(text(20));
-  }
-  if (sample.stage + 1 < sample.stages) {
-    sample.next_node = name();
-    sample.next_address = "127.0.0.1:" + std::to_string(number(65535));
-  }
-  return sample;
-}
-template <>
-inline Installed Samples::make() {
-  return {number64(), number32(), number64()};
 }
 template <>
 inline Uninstall Samples::make() {
@@ -179,8 +165,8 @@ inline ProgramInstalled Samples::make() {
 }
 template <>
 inline Forward Samples::make() {
-  static constexpr FrameType kInner[] = {FrameType::kHasSegments, FrameType::kPutSegment, FrameType::kInstall, FrameType::kPing,
-                                         FrameType::kGetStatus};
+  static constexpr FrameType kInner[] = {FrameType::kHasSegments, FrameType::kPutSegment, FrameType::kInstallProgram,
+                                         FrameType::kPing, FrameType::kGetStatus};
   Forward sample{.inner = kInner[number(4)]};
   for (auto i = 1 + number(number(9) == 0 ? limits::kForwardHopsMax - 1 : 2); i > 0; --i)
     sample.path.push_back({name(), "127.0.0.1:" + std::to_string(number(65535))});
@@ -193,15 +179,34 @@ inline Credit Samples::make() {
 }
 template <>
 inline Run Samples::make() {
-  return {number64(), static_cast<std::uint32_t>(number(limits::kPlanHopsMax - 1)), number64(), tensors()};
+  Run sample{number64(), static_cast<std::uint32_t>(number(limits::kPlanHopsMax - 1)), number64(), tensors(), number64()};
+  sample.spare_rank = static_cast<std::uint16_t>(number(3));
+  if (number(1) == 0) sample.urgency = {.has_deadline = true, .grace_ms = number32(), .fleet = number64()};
+  return sample;
 }
 template <>
 inline RunResult Samples::make() {
   RunResult sample{.epoch = number64(), .tensors = tensors()};
   for (auto i = number(4); i > 0; --i) {
-    sample.stages.push_back({name(), number32(), number64(), number64(), number64(), number64(), number64(), number64(),
-                             number64(), number64(), number64()});
+    sample.stages.push_back({name(),
+                             number32(),
+                             number64(),
+                             number64(),
+                             number64(),
+                             number64(),
+                             number64(),
+                             number64(),
+                             number64(),
+                             number64(),
+                             number64(),
+                             number64(),
+                             number64(),
+                             {number64(), number64(), number64()},
+                             static_cast<std::uint8_t>(number(100))});
   }
+  sample.ending = static_cast<std::uint8_t>(number(2));
+  if (number(2) == 0) sample.caches.push_back({1, CacheWord::What::kWrong});
+  if (number(2) == 0) sample.absent.push_back({2, name(), ErrorCode::kDeadlineExceeded, message(100)});
   return sample;
 }
 template <>
@@ -217,23 +222,25 @@ inline AnswerPiece Samples::make() {
   return sample;
 }
 template <>
-inline Cancel Samples::make() {
-  return {};
-}
-template <>
 inline GetStatus Samples::make() {
   return {};
 }
 template <>
 inline NodeStatus Samples::make() {
-  return {name(),     message(100), message(100), number32(), number64(), number64(), number64(),
-          number32(), number32(),   number32(),   number64(), number64(), number32(), number(1) == 0};
-}
-// The fields behind kCapHealth.
-inline void add_sample_health(NodeStatus& status) {
-  status.clock_unix_ms = 1'800'000'000'123;
-  status.disk_free_bytes = 20'000'000'000;
-  status.certificate_expiry_unix_s = 1'807'776'000;
+  NodeStatus sample{name(),     message(100), message(100), number32(), number64(), number64(),     number64(), number32(),
+                    number32(), number32(),   number64(),   number64(), number32(), number(1) == 0, number64(), number64()};
+  sample.load_ppm = static_cast<std::uint32_t>(number(limits::kShareMax));
+  sample.memory_max_bytes = number64();
+  sample.streams = number32();
+  for (auto i = number(2); i > 0; --i) sample.cameras_away.push_back({name(), message(100)});
+  sample.workers = static_cast<std::uint32_t>(1 + number(limits::kEngineThreadsMax - 1));
+  sample.clock_unix_ms = number(1'800'000'000'000);
+  sample.disk_free_bytes = number64();
+  sample.certificate_expiry_unix_s = number(1'800'000'000);
+  sample.reserved_ppm = static_cast<std::uint32_t>(number(limits::kShareMax));
+  sample.slowdown = 1 + static_cast<double>(number(80)) / 8;
+  sample.is_optimised = number(1) == 0;
+  return sample;
 }
 template <>
 inline HireWorkers Samples::make() {
@@ -350,7 +357,7 @@ inline StreamNews Samples::make() {
       answer.dropped = number32();
       if (number(2) == 0) {
         answer.failed = 1 + static_cast<std::uint32_t>(number(8));
-        answer.why = make<ErrorMessage>();
+        answer.why = make<ErrorMessage>().error;
       } else {
         for (auto k = number(2); k > 0; --k) answer.stages.push_back({name(), number64(), number64(), number64()});
         answer.tensors = tensors();
@@ -360,6 +367,7 @@ inline StreamNews Samples::make() {
         if (stream.exists && number(2) == 0) answer.gates.push_back({0, CacheWord::What::kAnswered, number32()});
         if (stream.exists && number(2) == 0) answer.absent.push_back({0, name(), ErrorCode::kDisconnected, message(100)});
       }
+      if (number(2) == 0) answer.variant = "int8";
       stream.answers.push_back(std::move(answer));
     }
     sample.streams.push_back(std::move(stream));

@@ -9,9 +9,6 @@
 
 namespace tideline::wire {
 
-// As a camera's node, it can have its gateway merge the tiles.
-inline constexpr std::uint64_t kCapGatewayMerge = std::uint64_t{1} << 56U;
-
 // A row of the list that a request brings in place of a KeptInput. The node merges these tiles into that input, and drops them.
 struct StoredTile {
   static constexpr std::int64_t kUnused = -1;

@@ -10,14 +10,11 @@
 
 namespace tideline::wire {
 
-inline constexpr std::uint64_t kCapQuietPolls = std::uint64_t{1} << 41U;
-
 // Below the two minutes after which some NAT routers forget an idle connection.
 inline constexpr std::chrono::milliseconds kQuietPollMax{60'000};
 // The state of a stream is at most this old; results come at once.
 inline constexpr std::chrono::milliseconds kStreamStatePeriod{2'000};
 
-// Between peers with kCapQuietPolls.
 inline bool is_quiet_poll(const ReadStreams& request) { return request.claim && !request.wants_list && !request.streams.empty(); }
 
 // What the replies on one connection have said of the streams in its last quiet poll. Both ends keep one. Not thread-safe.

@@ -2,14 +2,10 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 
 #include "net/wire/stream_messages.h"
 
 namespace tideline::wire {
-
-// A capability like those of net/wire/messages.h. Only a node that keeps streams announces it.
-inline constexpr std::uint64_t kCapStreamCursor = 1U << 20U;
 
 // An entry that repeats the stream of the entry before it says where to read, and acknowledges nothing.
 inline bool is_cursor(const ReadStreams& request, std::size_t index) {

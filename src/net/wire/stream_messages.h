@@ -1,5 +1,5 @@
 // The messages of streams: a node reads a camera of its own, has the pictures answered under a plan, and keeps the answers until
-// the coordinator that wanted them has them. docs/internals/protocol.md, section Streams. Only for peers with kCapStreams.
+// the coordinator that wanted them has them. docs/internals/protocol.md, section Streams.
 //
 // As in net/wire/messages.h: values; a decoder reads what a stranger sent.
 #pragma once
@@ -14,25 +14,6 @@
 #include "net/wire/messages.h"
 
 namespace tideline::wire {
-
-// A capability like those of net/wire/messages.h. Only a node that keeps streams announces it.
-inline constexpr std::uint64_t kCapStreamSinks = 1U << 24U;
-// Every node announces this one: fleet terms, the detailed list of streams, and a stream's description.
-inline constexpr std::uint64_t kCapTerms = 1U << 25U;
-// Only a node that keeps streams: a second plan for a stream, and its use in STREAM_NEWS.
-inline constexpr std::uint64_t kCapStreamFallback = 1U << 26U;
-// Only a node that keeps streams: it scales a camera's video for the model.
-inline constexpr std::uint64_t kCapStreamScale = 1U << 27U;
-// Only a node that keeps streams: the frame format and decoding cost of cameras in STREAM_NEWS.
-inline constexpr std::uint64_t kCapCameraLoads = 1U << 28U;
-// Every peer announces this one: a stream's plans and results name their model's variant.
-inline constexpr std::uint64_t kCapStreamVariants = 1U << 29U;
-// Only a node that keeps streams: it reads zones and visit filters from a stream's result format.
-inline constexpr std::uint64_t kCapStreamVisits = std::uint64_t{1} << 40U;
-// StartStream::every_frame.
-inline constexpr std::uint64_t kCapStreamEveryFrame = std::uint64_t{1} << 47U;
-// StartStream::program_bytes, and StreamNews::Stream::counts. Later features of tasks are named in the program, and need no bit.
-inline constexpr std::uint64_t kCapTaskPrograms = std::uint64_t{1} << 54U;
 
 // A coordinator's claim to lead its fleet. A node accepts it if it is from the present holder, or has a higher term.
 struct FleetClaim {
@@ -66,8 +47,8 @@ struct PictureGate {
   std::optional<double> least = 0.0;  // as in MotionGate (models/model/gate_section.h); may be absent only with `cells`
   // Instead of a motion filter: answers by how their pictures look, 0 to 64 bits apart. The cache's number has no meaning here.
   std::optional<StageCache> cache = {};
-  // The rest of a motion filter, only to a peer with kCapExpiry. With max_age_ms 0 there are no cells, the node applies its
-  // default age, and repeated results do not report theirs.
+  // The rest of a motion filter. With max_age_ms 0, only in stored requests, there are no cells, the node applies its default
+  // age, and repeated results do not report theirs.
   std::uint16_t cells = 0;
   std::uint8_t threshold = 0;
   std::uint32_t max_age_ms = 0;
@@ -95,37 +76,36 @@ struct StartStream {
     bool operator==(const Part&) const = default;
   };
   std::vector<Part> parts;
-  std::vector<std::uint32_t> roots;  // StageRoots of net/client/report.h
-  std::vector<TensorSpec> outputs;   // what the plan ends with
-  // These two, and a program with gates, go only to a peer with kCapStreamGates:
+  std::vector<std::uint32_t> roots;              // StageRoots of net/client/report.h
+  std::vector<TensorSpec> outputs;               // what the plan ends with
   std::vector<std::vector<TensorSpec>> endings;  // what comes early, by the `ending` of its gate, from 1 on
   std::vector<PictureGate> gates;                // that look at a picture before it is sent, in this order; each at most once
   // Above 0: `camera` is one of other nodes, which the plan asks. A picture is then the word for what they see at a moment
-  // (runtime/camera/camera_moment.h), at most so old. Only to a peer with kCapAsks.
+  // (runtime/camera/camera_moment.h), at most so old.
   std::uint32_t moment_age_ms = 0;
-  // Only to a peer with kCapStreamSinks. With sinks, the payload ends with the text from which the node builds events.
+  // With sinks, the payload ends with the text from which the node builds events.
   std::vector<StreamSink> sinks = {};  // at most limits::kAnswerSinksMax
   std::uint32_t format_bytes = 0;
-  // These two only to a peer with kCapTerms. The claim is no part of the stream, and is not stored.
+  // The claim is no part of the stream, and is not stored.
   std::optional<FleetClaim> claim = {};
   // Of a text that follows the tensors' bytes. The node stores it unread, for a coordinator that has lost its state.
   std::uint32_t description_bytes = 0;
-  // Only to a peer with kCapStreamFallback: the plan that the node uses while the first one fails, with the same inputs, outputs
+  // The plan that the node uses while the first one fails, with the same inputs, outputs
   // and endings. Empty: there is none.
   std::vector<Part> fallback_parts = {};
   std::vector<std::uint32_t> fallback_roots = {};
-  // Only to a peer with kCapStreamScale: the size to which video is scaled (runtime/camera/frame_scale.h). Empty: it is not.
+  // The size to which video is scaled (runtime/camera/frame_scale.h). Empty: it is not.
   static constexpr std::size_t kFrameScaleBytesMax = 512;
   std::string frame_scale = {};
   bool takes_pixels = false;  // with a scale: frames are sent as uncompressed PNGs, not as JPEGs
-  // Only to a peer with kCapStreamEveryFrame: a video file waits for the stream, so that none of its frames is skipped.
+  // A video file waits for the stream, so that none of its frames is skipped.
   bool every_frame = false;
-  // Only to a peer with kCapStreamVariants: the variants that the two plans run. Empty: the full model.
+  // The variants that the two plans run. Empty: the full model.
   std::string variant = {};
   std::string fallback_variant = {};
-  // Only to a peer with kCapTaskPrograms: a TaskProgram (runtime/events/task.proto) follows the tensors' bytes.
+  // A TaskProgram (runtime/events/task.proto) follows the tensors' bytes.
   std::uint32_t program_bytes = 0;
-  // Only to a peer with kCapHedges: overdue requests also start on the fall-back plan (docs/internals/dispatch.md).
+  // Overdue requests also start on the fall-back plan (docs/internals/dispatch.md).
   struct Hedging {
     std::uint16_t spare_rank = 1;
     bool duplicates = true;
@@ -142,8 +122,8 @@ struct StartStream {
 struct EndStream {
   static constexpr FrameType kType = FrameType::kEndStream;
   Sha256 id;
-  bool keeps_answers = false;            // those that nobody has fetched wait, and START_STREAM goes on with its numbers
-  std::optional<FleetClaim> claim = {};  // only to a peer with kCapTerms
+  bool keeps_answers = false;  // those that nobody has fetched wait, and START_STREAM goes on with its numbers
+  std::optional<FleetClaim> claim = {};
   bool operator==(const EndStream&) const = default;
 };
 
@@ -159,12 +139,10 @@ struct ReadStreams {
     bool operator==(const Wanted&) const = default;
   };
   std::vector<Wanted> streams;  // at most limits::kNodeConnectionsMax: each has some
-  bool wants_sinks = false;     // only to a peer with kCapStreamSinks
-  // These two only to a peer with kCapTerms:
+  bool wants_sinks = false;
   std::optional<FleetClaim> claim = {};
   // The reply is StreamNews::listed, at once, with the descriptions of `streams`. Nothing is read or acknowledged.
   bool wants_list = false;
-  bool wants_loads = false;  // only to a peer with kCapCameraLoads
   bool operator==(const ReadStreams&) const = default;
 };
 
@@ -175,7 +153,7 @@ struct StreamAnswer {
   std::uint64_t latency_us = 0;  // from the picture's arrival at the node to the answer
   std::uint32_t dropped = 0;     // pictures that nobody sent, since the request before
   std::uint32_t failed = 0;      // 0: here is the answer
-  ErrorMessage why;              // of the last one that failed; kInternal and empty otherwise
+  Error why = {};                // of the last one that failed
   struct Stage {
     std::string node;
     std::uint64_t compute_ns = 0;
@@ -186,16 +164,15 @@ struct StreamAnswer {
   std::vector<Stage> stages;
   std::vector<WireTensor> tensors;  // raw
   std::uint32_t picture_bytes = 0;  // behind the tensors' bytes: a JPEG, or its head
-  // Only to a peer with kCapStreamGates:
-  std::uint8_t ending = 0;        // as RunResult has it, also of an answer that is repeated
-  std::vector<CacheWord> caches;  // the same
-  std::vector<CacheWord> gates;   // of StartStream::gates, by position
-  std::vector<Absent> absent;     // as RunResult has it; only of a stream with moments
-  std::string variant = {};       // only to a peer with kCapStreamVariants; empty: the full model
+  std::uint8_t ending = 0;          // as RunResult has it, also of an answer that is repeated
+  std::vector<CacheWord> caches;    // the same
+  std::vector<CacheWord> gates;     // of StartStream::gates, by position
+  std::vector<Absent> absent;       // as RunResult has it; only of a stream with moments
+  std::string variant = {};         // empty: the full model
   bool operator==(const StreamAnswer&) const = default;
 };
 
-// A stream as its node lists it. A node without kCapTerms reports the first four fields, of running streams.
+// A stream as its node lists it.
 struct ListedStream {
   Sha256 id;
   std::string task;
@@ -225,11 +202,10 @@ struct StreamNews {
     std::string trouble;                // why no pictures come, or why none are sent; printable ASCII
     bool lacks_plan = false;            // a node has lost a segment: the stream has to be started again
     std::vector<StreamAnswer> answers;  // at most limits::kAnswersKeptPerSession
-    // These two only in the reply to a request with a claim:
     bool is_on_fallback = false;
     bool lacks_fallback = false;         // it has a fall-back plan, which could not be installed
-    camera::CameraLoad load = {};        // if the request wants it; cores travel in millionths
-    std::vector<std::byte> counts = {};  // only to a peer with kCapTaskPrograms: SourceCounts of task.proto
+    camera::CameraLoad load = {};        // cores travel in millionths
+    std::vector<std::byte> counts = {};  // SourceCounts of task.proto
     bool operator==(const Stream&) const = default;
   };
   std::vector<Stream> streams;
@@ -259,9 +235,6 @@ template <>
 bool fits_payload(const ReadStreams&, std::uint64_t);
 template <>
 bool fits_payload(const StreamNews&, std::uint64_t);
-
-// What a peer with these capabilities can read of it.
-void cut_for(std::uint64_t capabilities, StreamNews& news);
 
 // Of an answer's tensors and its picture.
 std::uint64_t payload_bytes_of(const StreamAnswer& answer);

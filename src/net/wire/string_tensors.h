@@ -8,9 +8,6 @@
 
 namespace tideline::wire {
 
-// Segments and messages with tensors of DType::kString.
-inline constexpr std::uint64_t kCapStrings = std::uint64_t{1} << 52U;
-
 // A tensor of any type as it is announced without a codec. Errors as check_tensor_data().
 inline Result<WireTensor> raw_tensor(std::uint16_t index, const TensorView& tensor) {
   TIDELINE_CHECK_OK(check_tensor_data(tensor));

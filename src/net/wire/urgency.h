@@ -7,9 +7,6 @@
 
 namespace tideline::wire {
 
-// A capability like those of net/wire/messages.h: Run::urgency.
-inline constexpr std::uint64_t kCapUrgency = std::uint64_t{1} << 42U;
-
 struct Urgency {
   bool has_deadline = false;
   bool may_drop = false;       // A node may give the frame up for its deadline.

@@ -143,9 +143,8 @@ Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer, const s
 Result<wire::Receipt> KeptAnswers::keep(const wire::SessionId& session, TensorSet answer, bool is_whole,
                                         const std::string& owner) {
   if (!owner.empty() && answer.total_bytes() > quota_)
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("a result of {} exceeds the quota of '{}', {} (--identity-results-bytes)",
-                             format_bytes(answer.total_bytes()), owner, format_bytes(quota_))};
+    return Error{ErrorCode::kOverloaded, fmt::format("a result of {} exceeds the quota of '{}', {} (--identity-results-bytes)",
+                                                     format_bytes(answer.total_bytes()), owner, format_bytes(quota_))};
   // In memory of its own size: what it came in may be a larger buffer on loan, or part of the engine's.
   for (std::size_t i = 0; i < answer.size(); ++i) {
     const auto own = std::make_shared<Buffer>(Buffer::copy_of(answer.bytes[i]));

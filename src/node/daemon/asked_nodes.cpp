@@ -32,11 +32,6 @@ Status append(TensorSpec& whole, const TensorSpec& part) {
   return {};
 }
 
-Error with_tag(Error error) {
-  error.message = error.message;
-  return error;
-}
-
 std::uint64_t microseconds_until(SteadyTime until) {
   const auto left = std::chrono::ceil<std::chrono::microseconds>(until - Clock::now()).count();
   return static_cast<std::uint64_t>(std::max<std::int64_t>(1, left));
@@ -136,7 +131,7 @@ Result<AskedNodes::Outcome> AskedNodes::ask(TensorSet there, BufferPool& buffers
   if (missing.empty() && std::count(is_asked.begin(), is_asked.end(), true) == 0)
     return Error{ErrorCode::kInvalidArgument, "the request has no input for any of its target nodes"};
   if (std::none_of(said.begin(), said.end(), [](const Result<Said>& one) { return one.has_value(); }))
-    return with_tag(nobody_answers(missing));
+    return nobody_answers(missing);
   return join(said, buffers);
 }
 
@@ -164,9 +159,6 @@ Result<AskedNodes::Said> AskedNodes::call(std::size_t branch, const TensorSet& s
     if (!told.program.empty() && (is_again || own.has_program.lock() != peer)) {
       TIDELINE_TRY(wire::InstallProgram program, wire::decode<wire::InstallProgram>(told.program, 0));
       program.epoch = place_.epoch;
-      if (!peer->knows(capabilities_for(program.stages)))
-        return Error{ErrorCode::kUnsupported, "it is too old for its part of the plan; update it",
-                     ErrorReason::kNodeTooOld};
       // Stages of earlier plans.
       if (place_.epoch > 0) (void)peer->uninstall(place_.epoch - 1, {until, cancel});
       TIDELINE_CHECK_OK(peer->install(program, {until, cancel}));

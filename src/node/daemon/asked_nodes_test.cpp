@@ -178,15 +178,6 @@ TEST_F(AskedNodesTest, PlansThatCannotWorkAreRefused) {
   refused({huge}, "exceed the limit");
 }
 
-TEST_F(AskedNodesTest, AnOldNodeIsNamed) {
-  const OldNode old(*transport_, wire::Hello().capabilities & ~std::uint64_t{wire::kCapAsks});
-  ClusterClient client(*transport_, old.in_place_of_the_first(cluster_));
-  const Status deployed = deploy(client, {both()}, {"left"});
-  ASSERT_FALSE(deployed);
-  EXPECT_EQ(deployed.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(deployed.error().message, HasSubstr("node 'old' is too old to query several nodes"));
-}
-
 class AskedAtAllowed : public AskedNodesTest {
  protected:
   void SetUp() override {

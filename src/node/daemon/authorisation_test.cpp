@@ -138,22 +138,6 @@ TEST_F(Authorisation, ASecondHopMustProveThePlannedName) {
   EXPECT_TRUE(fails_with(deploy(client, plan()), ErrorCode::kUnauthenticated, "'server'"));
 }
 
-TEST_F(Authorisation, AnEarlierReleaseIsSentNoNewErrorCode) {
-  const auto tcp = make_tcp_transport({});
-  NodeOptions options = options_[0];
-  options.name = "plain";
-  options.listen.port = 0;
-  const auto plain = NodeServer::start(options, *tcp, *tcp, *engine_);
-  ASSERT_TRUE(plain) << plain.error().message;
-  const auto error_for = [&](std::uint64_t capabilities) {
-    RawCaller caller(*tcp, (*plain)->address(), wire::ConnectionKind::kData, wire::random_session_id(), "caller",
-                     wire::Role::kCaller, capabilities);
-    return caller.ask<wire::NodeStatus>(1, forward_of({hop(1)}, wire::GetStatus{}));
-  };
-  EXPECT_TRUE(fails_with(error_for(wire::kCapFlow | wire::kCapDenials), ErrorCode::kUnauthenticated, "node gateway"));
-  EXPECT_TRUE(fails_with(error_for(wire::kCapFlow), ErrorCode::kDisconnected, "node gateway"));
-}
-
 TEST_F(Authorisation, AStolenSessionIdGivesNothing) {
   const wire::SessionId session = wire::random_session_id();
   RawCaller alice = connect(as("alice"), 1, session);
@@ -181,7 +165,7 @@ TEST_F(Authorisation, AStolenSessionIdGivesNothing) {
                          ErrorCode::kNotFound, "stored result"));
   {
     RawCaller control(as("bob"), options_[1].listen, wire::ConnectionKind::kControl, session, "caller");
-    ASSERT_TRUE(control.send(7, wire::Cancel{}));
+    ASSERT_TRUE(control.cancel(7));
     ASSERT_TRUE(control.ask<wire::NodeStatus>(8, wire::GetStatus{}));
   }
 

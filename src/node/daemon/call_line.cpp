@@ -11,8 +11,6 @@
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "net/transport/idle_sockets.h"
-#include "net/wire/code_streams.h"
-#include "net/wire/compact_frame.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/core.h"
 #include "node/daemon/next_node.h"
@@ -59,17 +57,13 @@ class OutgoingCall final : public Outgoing {
         deadline_(request.deadline),
         cancel_(request.cancel),
         stage_(request.stage),
-        quantiser_(request.quantiser),
         tensors_(std::move(tensors)) {
-    if (stage_->relays_ages()) run.geometry = request.geometry;
-    if (line_.peer_->knows(wire::kCapHedges)) run.spare_rank = request.terms.spare_rank;
-    if (line_.peer_->knows(wire::kCapUrgency)) {
-      run.urgency = request.terms.urgency;
-      const std::int64_t transit_ms = stage_->transit_times().estimate().typical / std::chrono::milliseconds(1);
-      run.urgency.transit_ms =
-          static_cast<std::uint16_t>(std::min<std::int64_t>(run.urgency.transit_ms + transit_ms, UINT16_MAX));
-    }
-    if (line_.peer_->knows(wire::kCapQuantiser)) run.quantiser = quantiser_;
+    run.geometry = request.geometry;
+    run.spare_rank = request.terms.spare_rank;
+    run.quantiser = request.quantiser;
+    run.urgency = request.terms.urgency;
+    const std::int64_t transit_ms = stage_->transit_times().estimate().typical / std::chrono::milliseconds(1);
+    run.urgency.transit_ms = static_cast<std::uint16_t>(std::min<std::int64_t>(run.urgency.transit_ms + transit_ms, UINT16_MAX));
   }
 
   wire::Run run;
@@ -105,14 +99,13 @@ class OutgoingCall final : public Outgoing {
   void dropped(const Error& error) override { drop(error, false); }
   std::optional<Error> over(SteadyTime now) const override {
     if (cancel_.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request"};
-    if (now >= deadline_)
-      return Error{ErrorCode::kDeadlineExceeded, "the deadline passed before the next node was called"};
+    if (now >= deadline_) return Error{ErrorCode::kDeadlineExceeded, "the deadline passed before the next node was called"};
     return std::nullopt;
   }
   std::optional<SteadyTime> held_until() override {
     const SteadyTime now = Clock::now();
     if (over(now)) return std::nullopt;
-    path_ = line_.line_.channel->connection().path_state();
+    path_ = line_.channel_->connection().path_state();
     if (is_backed_up(path_)) return now + kSocketQueueMax / 5;
     Leave leave = stage_->leave(now, tensors_.total_bytes());
     in_pieces_ = std::move(leave.in_pieces);
@@ -125,8 +118,7 @@ class OutgoingCall final : public Outgoing {
   Status encode_video(SteadyTime& began) {
     VideoHop* const video = stage_->video();
     if (video == nullptr || !video->encodes()) return {};
-    const VideoHop::Receiver receiver{line_.opened_ns_, line_.peer_->knows(wire::kCapCodeStreams)};
-    TIDELINE_TRY(packet_, video->encode(tensors_, receiver, quantiser_));
+    TIDELINE_TRY(packet_, video->encode(tensors_, line_.opened_ns_, run.quantiser));
     run.quantiser = 0;
     TIDELINE_TRY(run.tensors, announce(tensors_));
     const Nanos took = Clock::now() - began;
@@ -138,8 +130,6 @@ class OutgoingCall final : public Outgoing {
 
   // Only a request that has left needs a CANCEL.
   std::unique_ptr<CancelToken::Watch> watch_cancellation() const {
-    // An older node does not decode a packet whose CANCEL has overtaken it, which breaks the stream.
-    if (packet_ != 0 && !line_.peer_->knows(wire::kCapCompactFrames)) return nullptr;
     // The token may fire after this line is gone: what it touches is the peer, by a reference that does not keep it.
     return std::make_unique<CancelToken::Watch>(cancel_.source(), [peer = std::weak_ptr<Peer>(line_.peer_), id = id_] {
       if (const auto alive = peer.lock()) alive->send_cancel(id);
@@ -170,17 +160,14 @@ class OutgoingCall final : public Outgoing {
   const SteadyTime deadline_;
   const CancelToken cancel_;
   const std::shared_ptr<Stage> stage_;   // that calls
-  const std::uint8_t quantiser_;         // as in wire::Run
   std::shared_ptr<LinkLoad> in_pieces_;  // when it leaves beyond its share
   TensorSet tensors_;
   std::uint64_t packet_ = 0;  // as in CallLine::Entry
   PathState path_;            // just before it is sent
 };
 
-CallLine::CallLine(NodeCore& core, std::shared_ptr<Peer> peer, Peer::Line line)
-    : core_(core), peer_(std::move(peer)), line_(std::move(line)), outbox_(*line_.channel, true), awaits_credit_(line_.flow) {
-  // A peer that grants nothing takes one request at a time, whatever its size.
-  if (!line_.flow) outbox_.grant(1, limits::kFramePayloadBytesMax);
+CallLine::CallLine(NodeCore& core, std::shared_ptr<Peer> peer, std::unique_ptr<Channel> channel)
+    : core_(core), peer_(std::move(peer)), channel_(std::move(channel)), outbox_(*channel_, true) {
   const MutexLock lock(mutex_);
   start_reader();
 }
@@ -201,13 +188,13 @@ CallLine::~CallLine() {
   shut_down();
   if (reader_.joinable()) reader_.join();
   outbox_.close();
-  peer_->forget(*line_.channel);
+  peer_->forget(*channel_);
 }
 
 bool CallLine::ended() const {
   const MutexLock lock(mutex_);
   // Nobody reads while nothing is out: so it is asked.
-  return ended_ || (calls_.empty() && line_.channel->connection().ended());
+  return ended_ || (calls_.empty() && channel_->connection().ended());
 }
 
 void CallLine::call(std::unique_ptr<Request> request) {
@@ -297,7 +284,10 @@ void CallLine::expire(SteadyTime now) {
           over.emplace_back(id, Error{ErrorCode::kCancelled, "the client cancelled the request"});
       } else if (now > entry.request->deadline + kDeadlineGrace) {
         over.emplace_back(id, Error{ErrorCode::kDeadlineExceeded,
-                                    fmt::format("the next node '{}' did not respond before the deadline", peer_->name())});
+                                    fmt::format("the next node '{}' did not respond to '{}' before the deadline", peer_->name(),
+                                                core_.options.name),
+                                    {},
+                                    peer_->name()});
       }
     }
   }
@@ -338,8 +328,8 @@ Status CallLine::handle_abandoned(const Frame& frame) {
   }
   if (call.credit_bytes) outbox_.give_back(*call.credit_bytes);
   if (const auto stage = frame.header.type == wire::FrameType::kError ? call.stage.lock() : nullptr)
-    if (const auto error = decode<wire::ErrorMessage>(frame)) note_video_error(*stage, call.packet, error->code);
-  return line_.channel->skip_payload(frame, transfer_deadline(frame.header.payload_bytes));
+    if (const auto told = decode<wire::ErrorMessage>(frame)) note_video_error(*stage, call.packet, told->error.code);
+  return channel_->skip_payload(frame, transfer_deadline(frame.header.payload_bytes));
 }
 
 void CallLine::end(const Error& reason) {
@@ -354,7 +344,7 @@ void CallLine::end(const Error& reason) {
 
 Status CallLine::read_one(SteadyTime deadline, bool reader) {
   try {
-    auto frame = line_.channel->receive(deadline);
+    auto frame = channel_->receive(deadline);
     if (frame) return handle(*frame, reader);
     return frame.error().code == ErrorCode::kDeadlineExceeded ? Status() : Status(frame.error());
   } catch (const std::exception& error) {
@@ -391,15 +381,13 @@ void CallLine::read() {
 Status CallLine::handle(const Frame& frame, bool reader) {
   const SteadyTime arrived = Clock::now();
   const SteadyTime deadline = transfer_deadline(frame.header.payload_bytes);
-  Channel& channel = *line_.channel;
+  Channel& channel = *channel_;
   switch (frame.header.type) {
     case wire::FrameType::kCredit: return handle_credit(frame);
     case wire::FrameType::kGoodbye: return channel.skip_payload(frame, deadline);
     case wire::FrameType::kResult:
     case wire::FrameType::kError: break;
-    default:
-      return Error{ErrorCode::kCorrupt,
-                   fmt::format("node '{}' responded with {}", peer_->name(), wire::to_string(frame.header.type))};
+    default: return Error{ErrorCode::kCorrupt, fmt::format("it responded with {}", wire::to_string(frame.header.type))};
   }
   peer_->has_responded();
   auto entry = take(frame.header.request_id);
@@ -407,14 +395,10 @@ Status CallLine::handle(const Frame& frame, bool reader) {
   if (!entry) return handle_abandoned(frame);
   if (!entry->credited) outbox_.give_back(entry->bytes);
   if (frame.header.type == wire::FrameType::kResult) return handle_result(frame, std::move(*entry), arrived, reader);
-  auto error = wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes);
-  if (!error) {
-    Request::fail(std::move(entry->request), error.error());
-    return error.error();
-  }
-  note_video_error(*entry->request->stage, entry->packet, error->code);
-  Request::fail(std::move(entry->request), std::move(*error));
-  return {};
+  const auto told = decode<wire::ErrorMessage>(frame);
+  if (told) note_video_error(*entry->request->stage, entry->packet, told->error.code);
+  Request::fail(std::move(entry->request), told ? told->error : peer_->explain(told.error()));
+  return told ? Status() : told.error();
 }
 
 Status CallLine::handle_credit(const Frame& frame) {
@@ -439,17 +423,16 @@ Status CallLine::handle_credit(const Frame& frame) {
 
 Status CallLine::handle_result(const Frame& frame, Entry entry, SteadyTime arrived, bool reader) {
   std::unique_ptr<Request> request = std::move(entry.request);
-  Channel& channel = *line_.channel;
+  Channel& channel = *channel_;
   const SteadyTime deadline = std::max(request->deadline, transfer_deadline(frame.header.payload_bytes));
   // A request that cannot go on is answered, and its payload forgotten.
   const auto give_up = [&](const Error& error) {
-    Request::fail(std::move(request), error);
+    Request::fail(std::move(request), peer_->explain(error));
     return channel.owes_payload() ? channel.skip_payload(frame, deadline) : Status();
   };
   auto result = decode<wire::RunResult>(frame);
   if (!result) return give_up(result.error());
-  if (result->epoch != request->epoch())
-    return give_up({ErrorCode::kCorrupt, "the next node responded for a different plan"});
+  if (result->epoch != request->epoch()) return give_up({ErrorCode::kCorrupt, "the next node responded for a different plan"});
   if (result->stages.size() + request->timings.size() >= limits::kPlanHopsMax)
     return give_up({ErrorCode::kCorrupt, "the next node reports too many stages"});
   if (result->ending > request->stage->early_answers())

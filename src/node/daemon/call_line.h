@@ -25,7 +25,7 @@ struct NodeCore;
 class CallLine {
  public:
   // `channel` was opened by the peer. The core must outlive it.
-  CallLine(NodeCore& core, std::shared_ptr<Peer> peer, Peer::Line line);
+  CallLine(NodeCore& core, std::shared_ptr<Peer> peer, std::unique_ptr<Channel> channel);
   // Ends it and joins the reader: not from the reader itself.
   ~CallLine();
   CallLine(const CallLine&) = delete;
@@ -36,7 +36,7 @@ class CallLine {
   // Ends what is over: past its deadline, or cancelled and not answered since.
   void expire(SteadyTime now);
   bool ended() const;
-  void shut_down() { line_.channel->shutdown(); }
+  void shut_down() { channel_->shutdown(); }
 
  private:
   friend class OutgoingCall;
@@ -76,7 +76,7 @@ class CallLine {
 
   NodeCore& core_;
   const std::shared_ptr<Peer> peer_;
-  Peer::Line line_;
+  const std::unique_ptr<Channel> channel_;
   Outbox outbox_;
   // Tells this line from the earlier ones of a stage; never 0.
   const std::uint64_t opened_ns_ = nanoseconds(std::chrono::steady_clock::now().time_since_epoch());
@@ -87,7 +87,7 @@ class CallLine {
   std::uint64_t next_id_ TIDELINE_GUARDED_BY(mutex_) = 1;
   bool ended_ TIDELINE_GUARDED_BY(mutex_) = false;
   bool reading_ TIDELINE_GUARDED_BY(mutex_) = false;         // somebody has the right to read
-  bool awaits_credit_ TIDELINE_GUARDED_BY(mutex_);           // the first frame of a peer that grants
+  bool awaits_credit_ TIDELINE_GUARDED_BY(mutex_) = true;    // the peer's first frame
   std::optional<Error> broken_ TIDELINE_GUARDED_BY(mutex_);  // why nobody may read any more
   bool has_reader_ TIDELINE_GUARDED_BY(mutex_) = false;
   Condition changed_;

@@ -133,8 +133,7 @@ Status Caller::install(std::uint64_t epoch, const std::map<std::uint32_t, std::s
   std::size_t fresh = 0;
   for (const auto& [id, stage] : stages) fresh += stages_.contains({epoch, id}) ? 0 : 1;
   if (stages_.size() + fresh > limits::kNodeStagesPerCallerMax)
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("{} stages are installed already; uninstall older plans", stages_.size())};
+    return Error{ErrorCode::kOverloaded, fmt::format("{} stages are installed already; uninstall older plans", stages_.size())};
   for (const auto& [id, stage] : stages) before.push_back(std::exchange(stages_[{epoch, id}], stage));
   return {};
 }
@@ -162,9 +161,8 @@ Result<std::shared_ptr<Caller>> Callers::join(const wire::Hello& hello, const Pr
   if (hello.role == wire::Role::kNode)
     for (const auto& other : of_session(session))
       if (other->ways()->lead_to(hello.name))
-        return Error{
-            ErrorCode::kInvalidArgument,
-            fmt::format("the route of this session leads to '{}' and back to this node: routing loop", hello.name)};
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("the route of this session leads to '{}' and back to this node: routing loop", hello.name)};
   const std::lock_guard lock(mutex_);
   std::weak_ptr<Caller>& known = callers_[{session, hello.role, hello.name}];
   auto caller = known.lock();

@@ -23,7 +23,7 @@ class CodeHop : public testing::Test {
         .value();
   }
 
-  // The next code, as a stage hands it to its hop or as a node of 1.0.0 sends it.
+  // The next code, as a stage hands it to its hop.
   TensorSet next_code(Codec codec = {}) {
     code_[random_() % code_.size()] ^= std::byte{1};
     auto owner = std::make_shared<Buffer>(encode(codec, TensorView{&spec_, code_}).value());
@@ -33,7 +33,7 @@ class CodeHop : public testing::Test {
   }
   TensorSet send() {
     TensorSet tensors = next_code();
-    packet_ = sender_->encode(tensors, to_, 0).value();
+    packet_ = sender_->encode(tensors, connection_, 0).value();
     return tensors;
   }
   // As a stage reads it.
@@ -47,7 +47,7 @@ class CodeHop : public testing::Test {
   const TensorSpec spec_{"bottleneck_code", DType::kInt8, {1, 8, 16, 16}};
   std::vector<std::byte> code_ = std::vector<std::byte>(2048);
   std::shared_ptr<VideoHop> sender_ = open({}, kRange), receiver_ = open(kRange, {});
-  VideoHop::Receiver to_{.connection = 1, .takes_code_streams = true};
+  std::uint64_t connection_ = 1;
   std::uint64_t packet_ = 0;
 };
 
@@ -68,32 +68,15 @@ TEST_F(CodeHop, OneLossCostsOneKeyFrame) {
 TEST_F(CodeHop, ARestartedServerGetsAKeyFrame) {
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(arrives(send()));
   receiver_ = open(kRange, {});
-  ++to_.connection;
+  ++connection_;
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(arrives(send()));
 }
 
-TEST_F(CodeHop, AnOlderNodeSendsAndGetsSingleCodes) {
-  to_.takes_code_streams = false;
-  for (int i = 0; i < 2; ++i) {
-    const TensorSet sent = send();
-    EXPECT_EQ(read_encoded_head(sent.bytes[0])->used, kRange);
-    EXPECT_TRUE(holds_code(sent));
-    EXPECT_EQ(packet_, 0U);
-  }
-  EXPECT_TRUE(arrives(next_code(kRange)));
-}
-
-TEST_F(CodeHop, ARelayConvertsInBothDirections) {
+TEST_F(CodeHop, ARelayStreamsASingleCode) {
   const auto relay = open(kRange, kRange);
   for (int i = 0; i < 2; ++i) {
-    TensorSet tensors = send();
-    ASSERT_TRUE(relay->decode(tensors) && relay->encode(tensors, {.connection = 1}, 0));
-    EXPECT_EQ(read_encoded_head(tensors.bytes[0])->used, kRange);
-    EXPECT_TRUE(holds_code(tensors));
-  }
-  for (int i = 0; i < 2; ++i) {
     TensorSet tensors = next_code(kRange);
-    ASSERT_TRUE(relay->decode(tensors) && relay->encode(tensors, {.connection = 2, .takes_code_streams = true}, 0));
+    ASSERT_TRUE(relay->decode(tensors) && relay->encode(tensors, 2, 0));
     EXPECT_FALSE(holds_code(tensors));
     EXPECT_TRUE(arrives(tensors));
   }

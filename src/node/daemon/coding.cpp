@@ -20,8 +20,8 @@ Status decode_one(const Codec& codec, BufferPool& buffers, TensorSet& tensors, s
                  fmt::format("a tensor arrived as {}, but the plan expects {}", name_of(head.used), name_of(codec))};
   if (head.dtype != spec.dtype || head.shape != spec.shape)
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("a tensor was announced as {}, but its encoded form is {}",
-                             describe({"", spec.dtype, spec.shape}), describe({"", head.dtype, head.shape}))};
+                 fmt::format("a tensor was announced as {}, but its encoded form is {}", describe({"", spec.dtype, spec.shape}),
+                             describe({"", head.dtype, head.shape}))};
   auto lent = buffers.take(head.bytes);
   const auto scratch = scratch_for(head.used, spec, buffers);
   TIDELINE_CHECK_OK(decode(head, tensors.bytes[i], lent.bytes, scratch.bytes));

@@ -255,25 +255,6 @@ TEST_F(CodingTest, ACodecThatThereIsNotIsUnsupported) {
   EXPECT_TRUE(caller.ask<wire::ProgramInstalled>(2, whole_in({Scheme::kFloat16, Packing::kZstd})));
 }
 
-TEST_F(CodingTest, APeerThatKnowsNoCodecsIsAskedForNone) {
-  const OldNode node(*transport_, wire::kCapPayloadChecksum | wire::kCapFlow);
-  const Cluster old = node.in_place_of_the_first(cluster_);
-  ClusterClient client(*transport_, old);
-  Plan split = plan();
-  split.segments[0].node = "old";
-  split = *complete_plan(split, old);
-  EXPECT_TRUE(deploy(client, split));
-  const auto unshared = client.deploy(*model_, chain_, split, CancelToken(), {}, {{"old", {.compute_ppm = 1000}}});
-  ASSERT_FALSE(unshared);
-  EXPECT_EQ(unshared.error().code, ErrorCode::kUnsupported);
-  EXPECT_NE(unshared.error().message.find("too old to reserve capacity"), std::string::npos) << unshared.error().message;
-  split.codecs = {"fp16", "fp16", "raw", "raw"};
-  const auto refused = deploy(client, split);
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("'old' is too old for codecs"));
-}
-
 // A model whose tensors hold what int8 cannot: they arrive as they were.
 TEST_F(CodingTest, WhatACodecCannotHoldTravelsRawWithinIt) {
   auto* numbers = reinterpret_cast<float*>(inputs_[0].data.data());

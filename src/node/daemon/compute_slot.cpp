@@ -120,12 +120,12 @@ Result<ComputeSlot::Turn> ComputeSlot::acquire(SteadyTime deadline, const Cancel
   }
   if (waiter.state >= kRunning && !(has_waited && cancel.cancelled())) return turn;
   if (beyond && turn.is_within_share_) beyond->share->correct(std::chrono::steady_clock::now(), -beyond->amount);
-  if (cancel.cancelled())
-    return Error{ErrorCode::kCancelled, "the client cancelled the request while it waited for the engine"};
+  if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request while it waited for the engine"};
   if (may_drop) return dropped_frame_error();
   return Error{ErrorCode::kDeadlineExceeded,
                waiter.state == kShed ? "the engine is overloaded: the request would not finish before its timeout"
-                                     : "the deadline passed while the request waited for the engine"};
+                                     : "the deadline passed while the request waited for the engine",
+               ErrorReason::kShed};
 }
 
 double ComputeSlot::load() const {

@@ -1,6 +1,5 @@
 #include "node/daemon/connection.h"
 #include "core/base/refusals.h"
-#include "net/wire/cache_rule.h"
 
 #include <algorithm>
 #include <optional>
@@ -15,15 +14,6 @@
 #include "core/platform/host.h"
 #include "core/version/version.h"
 #include "net/trust/names.h"
-#include "net/wire/code_streams.h"
-#include "net/wire/compact_frame.h"
-#include "net/wire/engine_slowdown.h"
-#include "net/wire/group_sinks.h"
-#include "net/wire/stored_tiles.h"
-#include "net/wire/stream_cursor.h"
-#include "net/wire/stream_dispatch.h"
-#include "net/wire/string_tensors.h"
-#include "net/wire/zone_stays.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/host_health.h"
 
@@ -134,11 +124,8 @@ Result<std::shared_ptr<Caller>> NodeConnection::join_caller() {
   if (!quota_) {
     TIDELINE_TRY(quota_, core_.connection_quota.reserve(principal));
   }
-  if (principal.is_authenticated()) {
-    // Sessions and the check for routing loops tell apart the nodes that share a certificate by the names that they claim.
-    if (!trust::is_shared(*channel_.connection().identity())) hello_.name = peer_name_;
-    hello_.capabilities |= wire::kCapDenials;
-  }
+  // Sessions and the check for routing loops tell apart the nodes that share a certificate by the names that they claim.
+  if (principal.is_authenticated() && !trust::is_shared(*channel_.connection().identity())) hello_.name = peer_name_;
   return core_.callers.join(hello_, principal);
 }
 
@@ -146,25 +133,9 @@ Status NodeConnection::greet() {
   const SteadyTime deadline = deadline_in(refusal_ ? limits::kHandshakeTimeout / 5 : limits::kHandshakeTimeout);
   TIDELINE_TRY(hello_, channel_.await_hello(deadline));
   heard(std::chrono::steady_clock::now());
-  wire::Hello ours;
-  ours.capabilities |= wire::kCapSharedCaches | wire::kCapDenials | wire::kCapTerms | wire::kCapHealth | wire::kCapStreamVariants;
-  ours.capabilities |= wire::kCapPrivate | (core_.options.is_dealer ? wire::kCapDealer : 0);
-  if (core_.options.streams != nullptr)
-    ours.capabilities |= wire::kCapStreamCursor | wire::kCapStreamSinks | wire::kCapStreamScale | wire::kCapCameraLoads |
-                         wire::kCapStreamFallback | wire::kCapStreamVisits | wire::kCapStreamEveryFrame | wire::kCapTaskPrograms |
-                         wire::kCapStreamDispatch;
-  ours.capabilities |= wire::kCapResultTypes | wire::kCapHedges | wire::kCapQuantiser | wire::kCapUrgency | wire::kCapCoreSpeeds;
-  ours.capabilities |= wire::kCapLoad;
-  ours.role = wire::Role::kNode;
-  ours.capabilities |= wire::kCapPieces | wire::kCapFetch | wire::kCapCodeStreams | wire::kCapAccounts;
-  ours.capabilities |=
-      wire::kCapStrings |
-      (core_.options.streams != nullptr ? wire::kCapZoneStays | wire::kCapGatewayMerge | wire::kCapGroupSinks : 0);
-  ours.kind = hello_.kind;
-  ours.capabilities |= wire::kCapSharedControl | wire::kCapCompactFrames | wire::kCapQuietPolls;
-  capabilities_ = ours.capabilities;
-  ours.session = hello_.session;
-  ours.name = core_.options.name;
+  wire::Hello ours{.name = core_.options.name};
+  if (core_.options.streams != nullptr) ours.capabilities |= wire::kCapStreams;
+  if (core_.options.is_dealer) ours.capabilities |= wire::kCapDealer;
   if (refusal_) return channel_.welcome(ours, hello_, &*refusal_, deadline_in(kFarewell));
   auto caller = join_caller();
   if (!caller) return channel_.welcome(ours, hello_, &caller.error(), deadline);
@@ -174,7 +145,7 @@ Status NodeConnection::greet() {
     *caller = std::make_shared<Caller>(SessionOrigin{{}, (*caller)->principal()}, hello_.role, hello_.name);
   }
   (*caller)->join(channel_, hello_.kind);
-  if (shares_control()) channel_.connection().rely_on_heartbeats();
+  channel_.connection().rely_on_heartbeats();
   if (const Status welcomed = channel_.welcome(ours, hello_, nullptr, deadline); !welcomed) {
     (*caller)->leave(channel_, hello_.kind);
     return welcomed;
@@ -183,7 +154,7 @@ Status NodeConnection::greet() {
   {
     const std::lock_guard lock(caller_mutex_);
     caller_ = std::move(*caller);
-    if (!is_control_) upstream_ = std::make_shared<Upstream>(core_, caller_, channel_, hello_.capabilities & ours.capabilities);
+    if (!is_control_) upstream_ = std::make_shared<Upstream>(core_, caller_, channel_);
   }
   if (upstream_) upstream_->open();
   return {};
@@ -230,9 +201,7 @@ Status NodeConnection::send_with(const std::function<Status(Channel&)>& write) {
 Status NodeConnection::refuse(std::uint64_t request_id, const Error& error) {
   if (error.code == ErrorCode::kOverloaded) ++core_.shortages;
   channel_.cork(false);
-  wire::ErrorMessage message = wire::to_message(error, core_.options.name);
-  if (!knows_denials()) wire::downgrade_denials(message);
-  return send(request_id, message, {}, deadline_in(limits::kTransferTimeout));
+  return send(request_id, wire::to_message(error, core_.options.name), {}, deadline_in(limits::kTransferTimeout));
 }
 
 Status NodeConnection::refuse(const Frame& frame, const Error& error) {
@@ -244,7 +213,9 @@ wire::NodeStatus NodeConnection::status() const {
   wire::NodeStatus status;
   status.name = core_.options.name;
   status.version = version();
-  status.engine = wire::with_slowdown(core_.engine.version(), core_.options.slowdown);
+  status.engine = core_.engine.version();
+  status.slowdown = core_.options.slowdown;
+  status.is_optimised = is_optimised_build();
   status.threads = static_cast<std::uint32_t>(core_.engine.threads());
   status.uptime_ms = nanoseconds(Clock::now() - core_.started_at) / 1'000'000;
   status.memory_bytes = resident_bytes();
@@ -256,24 +227,18 @@ wire::NodeStatus NodeConnection::status() const {
   status.requests_failed = core_.requests_failed;
   status.requests_running = core_.requests_running;
   status.draining = core_.draining;
-  // A caller of before them cannot read a status with more fields than it knows.
-  if (knows_answers()) {
-    status.segments_dropped = core_.segments.dropped();
-    status.segments_reloaded = core_.segments.reloaded();
-    status.load_ppm = static_cast<std::uint32_t>(1e6 * std::clamp(core_.slot.load(), 0.0, 1.0));
-  }
-  if (takes_many_tensors() && core_.options.memory) status.memory_max_bytes = core_.options.memory->limit();
-  if (knows_streams() && core_.options.streams != nullptr) {
+  status.segments_dropped = core_.segments.dropped();
+  status.segments_reloaded = core_.segments.reloaded();
+  status.load_ppm = static_cast<std::uint32_t>(1e6 * std::clamp(core_.slot.load(), 0.0, 1.0));
+  if (core_.options.memory) status.memory_max_bytes = core_.options.memory->limit();
+  if (core_.options.streams != nullptr) {
     NodeStreams::Figures figures = core_.options.streams->figures();
     status.streams = figures.streams;
     if (figures.streams > 0) status.cameras_away = std::move(figures.away);
   }
-  if (knows_workers()) status.workers = static_cast<std::uint32_t>(core_.options.workers);
-  if (knows_health()) add_health(core_.options, status);
-  if (knows_reservations()) {
-    status.capabilities = capabilities_;
-    status.reserved_ppm = core_.shares.reserved_ppm();
-  }
+  status.workers = static_cast<std::uint32_t>(core_.options.workers);
+  status.reserved_ppm = core_.shares.reserved_ppm();
+  add_health(core_.options, status);
   return status;
 }
 

@@ -74,7 +74,6 @@ class NodeConnection {
   Status attach(const wire::SessionId& session);
   void add_session(const std::shared_ptr<Caller>& caller, std::shared_ptr<void> quota);
   void detach(const wire::SessionId& session);
-  bool shares_control() const { return (hello_.capabilities & wire::kCapSharedControl) != 0; }
   void run_batch();
   // Runs the requests and sends the results that handle_run() has collected.
   Status uncork();
@@ -109,13 +108,6 @@ class NodeConnection {
   Status refuse(const Frame& frame, const Error& error);
   wire::NodeStatus status() const;
   const std::string& owner() const { return caller_->principal().name; }
-  bool knows_denials() const { return (hello_.capabilities & wire::kCapDenials) != 0; }
-  bool knows_answers() const { return (hello_.capabilities & wire::kCapAnswers) != 0; }
-  bool takes_many_tensors() const { return (hello_.capabilities & wire::kCapManyTensors) != 0; }
-  bool knows_workers() const { return (hello_.capabilities & wire::kCapWorkers) != 0; }
-  bool knows_reservations() const { return knows_health() && (hello_.capabilities & wire::kCapUrgency) != 0; }
-  bool knows_health() const { return (hello_.capabilities & wire::kCapHealth) != 0; }
-  bool knows_streams() const { return (hello_.capabilities & wire::kCapStreams) != 0; }
   // Answers on this thread; on a DATA connection in turn with the answers of requests.
   template <class Message>
   Status send(std::uint64_t request_id, const Message& message, ConstPieces payload, SteadyTime deadline);
@@ -142,7 +134,6 @@ class NodeConnection {
     std::shared_ptr<void> quota;
   };
   std::multimap<wire::SessionId, Attached> sessions_;  // whose CONTROL connection this is
-  std::uint64_t capabilities_ = 0;                     // of this node
   std::optional<wire::NodeStatus> watched_;            // the last response to WATCH_STATUS
   std::uint64_t watched_takeovers_ = 0;                // FleetTerms::takeovers() at that time
   wire::ReportedStreams reported_;

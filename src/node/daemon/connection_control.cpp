@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "core/base/refusals.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "net/transport/silence.h"
 #include "node/daemon/connection.h"
 
@@ -61,14 +61,14 @@ void NodeConnection::serve_control() {
     // A caller that has never sent a heartbeat may be a plain program with requests elsewhere.
     if (!beats && active.has_other_connections && silent < core_.options.idle_timeout) continue;
     if (beats && !silence) {
-      const bool is_overdue = !shares_control() || (active.has_requests && !has_received) || shortages != core_.shortages ||
+      const bool is_overdue = (active.has_requests && !has_received) || shortages != core_.shortages ||
                               silent > wire::kIdleHeartbeatPeriod + 4 * kBeatLate;
       if (!is_overdue) continue;
       shortages = core_.shortages;
       // Whether the caller's host acknowledges this tells a frozen caller from a full link.
       if (!send(0, wire::Pong{}, {}, deadline_in(limits::kHeartbeatPeriod))) return;
       // An idle caller begins its heartbeat only now.
-      silence.emplace(channel_.connection(), limits::kHeartbeatPeriod, (shares_control() ? 2 : 1) * kSilentPeriods, arrivals);
+      silence.emplace(channel_.connection(), limits::kHeartbeatPeriod, 2 * kSilentPeriods, arrivals);
       continue;
     }
     // A heartbeat may wait behind tensors on a slow link.
@@ -93,12 +93,6 @@ Status NodeConnection::handle_control(const Frame& frame) {
       for (const auto& [session, attached] : sessions_) attached.caller->has_beaten();
       return send(id, wire::Pong{}, {}, deadline);
     }
-    case wire::FrameType::kCancel: {
-      const auto cancel = decode<wire::Cancel>(frame);
-      if (!cancel) return refuse(frame, cancel.error());
-      if (const auto own = sessions_.find(hello_.session); own != sessions_.end()) own->second.caller->cancel(id);
-      return {};
-    }
     case wire::FrameType::kGetStatus: {
       const auto question = decode<wire::GetStatus>(frame);
       if (!question) return refuse(frame, question.error());
@@ -108,8 +102,8 @@ Status NodeConnection::handle_control(const Frame& frame) {
     case wire::FrameType::kReserve: return handle_reserve(frame);
     case wire::FrameType::kGoodbye: return channel_.skip_payload(frame, deadline);
     default:
-      return refuse(frame, Error{ErrorCode::kInvalidArgument, fmt::format("{} is not allowed on a CONTROL connection",
-                                                                          wire::to_string(frame.header.type))});
+      return refuse(frame, Error{ErrorCode::kInvalidArgument,
+                                 fmt::format("{} is not allowed on a CONTROL connection", wire::to_string(frame.header.type))});
   }
 }
 
@@ -133,8 +127,8 @@ Status NodeConnection::handle_reserve(const Frame& frame) {
   auto request = decode<wire::Reserve>(frame);
   if (!request) return refuse(frame, request.error());
   const std::uint64_t id = frame.header.request_id;
-  const Error missing{ErrorCode::kNotFound,
-                      fmt::format("plan {} is not installed here; install it again", request->epoch)};
+  const Error missing{ErrorCode::kNotFound, fmt::format("plan {} is not installed here; install it again", request->epoch),
+                      ErrorReason::kLostOnNode};
   const auto session = sessions_.find(request->session);
   if (session == sessions_.end()) return refuse(id, missing);
   if (const auto claim = std::exchange(request->claim, std::nullopt))
@@ -154,7 +148,9 @@ Status NodeConnection::relay_reserve(std::uint64_t id, const std::shared_ptr<Cal
   if (relayed_.size() >= kRelayedPerSessionMax * sessions_.size())
     return refuse(id, Error{ErrorCode::kOverloaded, "too many reservations are being changed; try again later"});
   auto peer = core_.callers.next_peer(caller->session(), request.path.front());
-  if (!peer) return refuse(id, Error{ErrorCode::kNotFound, "the plan's next node is not connected; install it again"});
+  if (!peer)
+    return refuse(
+        id, Error{ErrorCode::kNotFound, "the plan's next node is not connected; install it again", ErrorReason::kLostOnNode});
   request.path.erase(request.path.begin());
   relayed_.push_back(std::async(std::launch::async, [this, id, peer = std::move(peer), request = std::move(request),
                                                      ended = caller->control_ended()]() mutable {
@@ -162,8 +158,8 @@ Status NodeConnection::relay_reserve(std::uint64_t id, const std::shared_ptr<Cal
       // The future keeps what is captured, and must not keep the link open.
       const Status reserved = std::exchange(peer, nullptr)->reserve(request, {kNoDeadline, ended});
       const SteadyTime deadline = deadline_in(limits::kTransferTimeout);
-      // A refusal names the node that it comes from, and not this one.
-      (void)(reserved ? send(id, wire::Pong{}, {}, deadline) : send(id, wire::to_message(reserved.error(), ""), {}, deadline));
+      (void)(reserved ? send(id, wire::Pong{}, {}, deadline)
+                      : send(id, wire::to_message(reserved.error(), core_.options.name), {}, deadline));
     });
   }));
   return {};

@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 
-#include "core/base/refusals.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "net/transport/idle_sockets.h"
 #include "node/daemon/coding.h"
@@ -44,7 +44,6 @@ NodeConnection::Outcome NodeConnection::serve_data() {
   // that is quick. On a slow link they come while an earlier one is under way.
   unsigned ahead = 0;
   while (!core_.stopping) {
-    upstream_->wait_for_room();
     const bool is_buffered = channel_.has_frame();
     auto frame = channel_.receive(Clock::now());
     ahead = frame ? std::min(ahead + 1, kAheadOfAnswers) : 0;
@@ -144,22 +143,6 @@ Status NodeConnection::handle(const Frame& frame, SteadyTime arrived, bool pipel
       }
       return send(id, answer, {}, deadline);
     }
-    case wire::FrameType::kInstall: {
-      const auto request = decode<wire::Install>(frame);
-      if (!request) return refuse(frame, request.error());
-      // The case of one stage, whose next one has the next number.
-      wire::ProgramStage stage{.id = request->stage,
-                               .segment = request->segment,
-                               .inputs = request->inputs,
-                               .outputs = request->outputs,
-                               .calls = !request->next_node.empty(),
-                               .next_node = request->next_node,
-                               .next_address = request->next_address};
-      if (stage.calls) stage.next = request->stage + 1;
-      const auto loaded = install(request->epoch, {stage});
-      if (!loaded) return refuse(id, loaded.error());
-      return send(id, wire::Installed{request->epoch, request->stage, *loaded}, {}, transfer_deadline(0));
-    }
     case wire::FrameType::kInstallProgram: {
       const auto request = decode<wire::InstallProgram>(frame);
       if (!request) return refuse(frame, request.error());
@@ -198,8 +181,8 @@ Status NodeConnection::handle_get_answer(const Frame& frame) {
   const std::uint64_t id = frame.header.request_id;
   const auto answer = core_.answers->find(caller_->session(), request->number);
   if (!answer)
-    return refuse(id,
-                  Error{ErrorCode::kNotFound, "the stored result has expired: fetch results soon after they are stored"});
+    return refuse(id, Error{ErrorCode::kNotFound, "the stored result has expired: fetch results soon after they are stored",
+                            ErrorReason::kLostOnNode});
   auto tensors = announce(*answer);
   if (!tensors) return refuse(id, tensors.error());
   if (request->offset > answer->total_bytes())
@@ -322,31 +305,6 @@ Status NodeConnection::handle_forward(const Frame& frame) {
   auto answer = forward->path.empty() ? (*peer)->relay(forward->inner, forward->meta, inner, patience)
                                       : (*peer)->relay(*forward, inner, patience);
   if (!answer) return refuse(id, answer.error());
-  if (answer->type == wire::FrameType::kError && !knows_denials()) {
-    auto error = wire::decode<wire::ErrorMessage>(answer->meta, answer->payload.size());
-    if (!error) return refuse(id, error.error());
-    wire::downgrade_denials(*error);
-    return send(id, *error, {}, transfer_deadline(0));
-  }
-  if (answer->type == wire::FrameType::kNodeStatus &&
-      !(knows_answers() && takes_many_tensors() && knows_streams() && knows_workers() && knows_reservations())) {
-    // That node has told us more than this caller can read.
-    auto status = wire::decode<wire::NodeStatus>(answer->meta, answer->payload.size());
-    if (!status) return refuse(id, status.error());
-    if (!knows_answers()) {
-      status->segments_dropped = status->segments_reloaded = 0;
-      status->load_ppm = 0;
-    }
-    if (!takes_many_tensors()) status->memory_max_bytes = 0;
-    if (!knows_streams()) {
-      status->streams = 0;
-      status->cameras_away.clear();
-    }
-    if (!knows_workers()) status->workers = 1;
-    if (!knows_reservations()) status->capabilities = status->reserved_ppm = 0;
-    if (!knows_health()) status->clock_unix_ms = status->disk_free_bytes = status->certificate_expiry_unix_s = 0;
-    return send(id, *status, {}, transfer_deadline(0));
-  }
   const std::span<const std::byte> answered[] = {answer->payload.span()};
   return send_with([&](Channel& channel) {
     return channel.send_frame(id, answer->type, answer->meta, answer->payload.empty() ? ConstPieces{} : ConstPieces(answered),
@@ -355,7 +313,8 @@ Status NodeConnection::handle_forward(const Frame& frame) {
 }
 
 Status NodeConnection::check_video(const Codec& codec) const {
-  if (core_.options.video == nullptr) return Error{ErrorCode::kUnsupported, "this node cannot decode camera video"};
+  if (core_.options.video == nullptr)
+    return Error{ErrorCode::kUnsupported, "this node cannot decode camera video", ErrorReason::kMissingFeature};
   return core_.options.video->check(codec);
 }
 
@@ -377,8 +336,9 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
     for (const Codec& codec : {program.codec_in, program.codec_out})
       if (!is_known(codec) && !is_of_camera(codec) && !is_scaled_video(codec))
         return Error{ErrorCode::kUnsupported,
-                     fmt::format("stage {} requires a codec (scheme {}, packing {}) that this node does not support",
-                                 program.id, static_cast<int>(codec.scheme), static_cast<int>(codec.packing))};
+                     fmt::format("stage {} requires a codec (scheme {}, packing {}) that this node does not support", program.id,
+                                 static_cast<int>(codec.scheme), static_cast<int>(codec.packing)),
+                     ErrorReason::kMissingFeature};
     std::shared_ptr<LoadedSegment> segment;
     if (program.segment) {
       TIDELINE_TRY(segment, core_.segments.load(*program.segment));
@@ -414,9 +374,9 @@ Result<std::uint64_t> NodeConnection::install(std::uint64_t epoch, const std::ve
     if (program.on_answer) {
       const auto before = made.find(program.after);
       if (before == made.end() || before->second->next() == nullptr || before->second->on_answer())
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("stage {} waits for the response to stage {}, which calls no other node", program.id,
-                                 program.after)};
+        return Error{
+            ErrorCode::kInvalidArgument,
+            fmt::format("stage {} waits for the response to stage {}, which calls no other node", program.id, program.after)};
       before->second->set_on_answer(stage);
     }
     made[program.id] = std::move(stage);
@@ -450,9 +410,9 @@ Status NodeConnection::receive_inputs(const Frame& frame, const wire::Run& run, 
     try {
       lent = core_.buffers.take(tensor.bytes);
     } catch (const std::bad_alloc&) {
-      return Error{ErrorCode::kOverloaded,
-                   fmt::format("out of memory for a tensor of {}; try again later or send a smaller request",
-                               format_bytes(tensor.bytes))};
+      return Error{
+          ErrorCode::kOverloaded,
+          fmt::format("out of memory for a tensor of {}; try again later or send a smaller request", format_bytes(tensor.bytes))};
     }
     inputs.add({stage.inputs()[position], tensor.dtype, tensor.shape}, lent.bytes, std::move(lent.owner), tensor.encoding);
     return lent.bytes;
@@ -479,7 +439,8 @@ Status NodeConnection::handle_run(const Frame& frame, SteadyTime arrived, bool p
     return {};
   };
   if (!stage)
-    return fail({ErrorCode::kNotFound, fmt::format("plan {} is not installed here; install it again", run->epoch)});
+    return fail({ErrorCode::kNotFound, fmt::format("plan {} is not installed here; install it again", run->epoch),
+                 ErrorReason::kLostOnNode});
   if (stage->fires_on_answer())
     return fail({ErrorCode::kInvalidArgument, fmt::format("stage {} accepts responses, not requests", run->stage)});
   if (core_.draining) return fail(draining_error());

@@ -8,13 +8,12 @@
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "net/trust/names.h"
-#include "net/wire/stream_list.h"
 #include "node/daemon/connection.h"
 
 namespace tideline {
 namespace {
 
-// Requests without a claim, as earlier releases send them, are always accepted.
+// Requests without a claim, as `status` sends them, are always accepted.
 std::optional<wire::HeldTerm> refusal_of_claim(NodeCore& core, const std::optional<wire::FleetClaim>& claim,
                                                const std::string& owner) {
   return claim ? core.terms.claim(*claim, std::chrono::steady_clock::now(), owner) : std::nullopt;
@@ -71,8 +70,8 @@ NodeStreams::Reading NodeConnection::poll_streams(const wire::ReadStreams& reque
     return refused || core_.stopping || core_.draining || channel_.connection().ended();
   };
   // The operator lists all streams, but reads neither the results nor the descriptions of others.
-  const bool lists_all = is_operator(core_, channel_.connection().identity(), hello_) &&
-                         (request == wire::list_request(true) || request == wire::list_request(false));
+  const bool lists_all =
+      is_operator(core_, channel_.connection().identity(), hello_) && request.wants_list && request.streams.empty();
   auto left = std::min(std::chrono::milliseconds(request.patience_ms), wire::kQuietPollMax);
   const SteadyTime until = deadline_in(left);
   wire::ReadStreams part = request;
@@ -81,7 +80,6 @@ NodeStreams::Reading NodeConnection::poll_streams(const wire::ReadStreams& reque
     if (is_quiet) part.patience_ms = static_cast<std::uint32_t>(std::min(left, wire::kStreamStatePeriod).count());
     const SteadyTime part_ends = deadline_in(std::chrono::milliseconds(part.patience_ms));
     NodeStreams::Reading reading = core_.options.streams->read(part, is_over, lists_all ? std::string() : owner());
-    wire::cut_for(hello_.capabilities, reading.news);
     const SteadyTime now = std::chrono::steady_clock::now();
     left = std::chrono::ceil<std::chrono::milliseconds>(until - now);
     if (!is_over() && is_quiet && now >= part_ends && now < until && !reported_.differs_notably(request, reading.news)) continue;
@@ -93,7 +91,7 @@ NodeStreams::Reading NodeConnection::poll_streams(const wire::ReadStreams& reque
 Status NodeConnection::handle_read_streams(const Frame& frame) {
   const auto request = decode<wire::ReadStreams>(frame);
   if (!request) return refuse(frame, request.error());
-  const bool is_quiet = (hello_.capabilities & wire::kCapQuietPolls) != 0 && wire::is_quiet_poll(*request);
+  const bool is_quiet = wire::is_quiet_poll(*request);
   NodeStreams::Reading reading;
   if (const auto held = refusal_of_claim(core_, request->claim, owner())) {
     reading.news.refused = held;
@@ -109,7 +107,6 @@ Status NodeConnection::handle_read_streams(const Frame& frame) {
     reported.emplace(*request, reading.news);
     reported_.omit_unchanged(*request, reading.news);
   }
-  if (!knows_denials()) wire::downgrade_denials(reading.news);
   std::vector<std::span<const std::byte>> pieces;
   std::uint64_t bytes = 0;
   for (const std::string& piece : reading.payload) {

@@ -45,7 +45,7 @@ TEST_F(DeploymentsTest, SilentNodesHoldNobodyUp) {
 // of the second is loaded before there is room, and then it takes the first one's place; one segment for two callers is loaded
 // once; what has no room at all is refused.
 TEST_F(DeploymentsTest, MemoryIsReservedBeforeLoading) {
-  const wire::Install install = whole(0);
+  const wire::InstallProgram install = whole(0);
   std::atomic<int> loading{0};
   std::atomic<bool> go{false};
   hooked_->before_load = [&]() -> Status {
@@ -69,17 +69,17 @@ TEST_F(DeploymentsTest, MemoryIsReservedBeforeLoading) {
   ASSERT_TRUE(first.send(1, install));
   ASSERT_TRUE(soon([&] { return loading == 1; }));
   ASSERT_TRUE(same.send(1, install));
-  wire::Install other = install;
-  other.segment = part.hash;
-  other.outputs.clear();
-  for (const TensorSpec& output : part.outputs) other.outputs.push_back(output.name);
+  wire::InstallProgram other = install;
+  other.stages[0].segment = part.hash;
+  other.stages[0].outputs.clear();
+  for (const TensorSpec& output : part.outputs) other.stages[0].outputs.push_back(output.name);
   ASSERT_TRUE(second.send(1, other));
   std::this_thread::sleep_for(100ms);  // it could go wrong meanwhile
   EXPECT_EQ(loading, 1);
   go = true;
-  EXPECT_TRUE(first.receive<wire::Installed>());
-  EXPECT_TRUE(same.receive<wire::Installed>());
-  EXPECT_TRUE(second.receive<wire::Installed>());
+  EXPECT_TRUE(first.receive<wire::ProgramInstalled>());
+  EXPECT_TRUE(same.receive<wire::ProgramInstalled>());
+  EXPECT_TRUE(second.receive<wire::ProgramInstalled>());
   // The second may take the place before `same` has the first one's segment in hand: then that is loaded anew.
   EXPECT_GE(loading, 2);
   EXPECT_LE(loading, 3);
@@ -87,7 +87,7 @@ TEST_F(DeploymentsTest, MemoryIsReservedBeforeLoading) {
   EXPECT_EQ(status(0).segments_dropped, static_cast<std::uint64_t>(loading - 1));
   reinstall(part.bytes.size() - 1);
   RawCaller late = raw(0, ConnectionKind::kData, wire::random_session_id());
-  const auto refused = late.ask<wire::Installed>(1, other);
+  const auto refused = late.ask<wire::ProgramInstalled>(1, other);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kOverloaded) << refused.error().message;
 }
@@ -154,8 +154,8 @@ TEST_F(DeploymentsTest, ASegmentInUseIsNotDropped) {
   std::thread running([&] { EXPECT_TRUE(first.run(views(), {.timeout = 60s})); });
   ASSERT_TRUE(soon([&] { return gate_.inside() == 1; }));
   Plan other = all_on("camera");
-  other.segments = {{.node = "camera", .first_block = 0, .last_block = last - 1},
-                    {.node = "gateway", .first_block = last, .last_block = last}};
+  other.stages[0].segments = {{.node = "camera", .first_block = 0, .last_block = last - 1},
+                              {.node = "gateway", .first_block = last, .last_block = last}};
   std::atomic<bool> installed{false};
   std::thread installing([&] { installed = deploy(second, other).has_value(); });
   std::this_thread::sleep_for(100ms);  // it could go wrong meanwhile

@@ -79,15 +79,13 @@ Status recall(Request& request, const Stage& stage, NodeCore& core) {
       inputs.about[i] = {.spec = stage.empty_input(i), .owner = nullptr};
       const auto bytes = byte_size(inputs.about[i].spec.dtype, inputs.about[i].spec.shape);
       if (!bytes || *bytes > 0)
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("'{}' has a fixed size and cannot be empty", printable(name))};
+        return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' has a fixed size and cannot be empty", printable(name))};
       inputs.bytes[i] = {};
       continue;
     }
     const auto answer = core.answers->find(session, number);
     if (!answer || place >= answer->size())
-      return Error{ErrorCode::kInvalidArgument,
-                   "the retained tensors that the request reads have expired; restart the request"};
+      return Error{ErrorCode::kInvalidArgument, "the retained tensors that the request reads have expired; restart the request"};
     inputs.about[i] = answer->about[place];
     inputs.about[i].spec.name = name;
     inputs.bytes[i] = answer->bytes[place];

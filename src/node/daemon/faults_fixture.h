@@ -75,9 +75,11 @@ class FakeNode {
       const std::uint64_t id = frame->header.request_id;
       const auto type = frame->header.type;
       const auto run = decode<wire::Run>(*frame);
+      const auto session = decode<wire::SessionControl>(*frame);
       if (!channel.skip_payload(*frame, later())) return;
       while (type == wire::FrameType::kPing && is_mute && !stop_) std::this_thread::sleep_for(std::chrono::milliseconds(1));
-      if (type == wire::FrameType::kPing) (void)channel.send(id, wire::Pong{}, later());
+      if (type == wire::FrameType::kPing || (session && session->action == wire::SessionControl::Action::kAttach))
+        (void)channel.send(id, wire::Pong{}, later());
       if (type == wire::FrameType::kHasSegments) (void)channel.send(id, wire::SegmentsMissing{}, later());
       if (type == wire::FrameType::kInstallProgram) (void)channel.send(id, wire::ProgramInstalled{1, 0}, later());
       if (run) answer_(channel, id, *run);
@@ -111,26 +113,27 @@ class FaultsTest : public NodesTest {
     return RawCaller(*transport_, options_[node].listen, kind, session, std::move(name), role);
   }
   // A stage that passes x on.
-  wire::Install passing(std::uint64_t epoch, std::uint32_t stage, std::uint32_t stages, std::string next = "",
-                        std::string address = "") {
-    return {.epoch = epoch,
-            .stage = stage,
-            .stages = stages,
-            .inputs = {"x"},
-            .outputs = {"x"},
-            .next_node = std::move(next),
-            .next_address = std::move(address)};
+  static wire::InstallProgram passing(std::uint64_t epoch, std::uint32_t stage, const std::string& next = "",
+                                      std::string address = "") {
+    return {epoch,
+            {{.id = stage,
+              .inputs = {"x"},
+              .outputs = {"x"},
+              .calls = !next.empty(),
+              .next = next.empty() ? 0 : stage + 1,
+              .next_node = next,
+              .next_address = std::move(address)}}};
   }
   std::string address(std::size_t node) const { return to_string(options_[node].listen); }
   // The whole model, pushed to the node and ready to be installed as the only stage.
-  wire::Install whole(std::size_t node, std::uint64_t epoch = 1) {
+  wire::InstallProgram whole(std::size_t node, std::uint64_t epoch = 1) {
     const Segment segment = *extract_segment(*model_, chain_, 0, chain_.block_count() - 1);
     ClusterClient client(*transport_, cluster_);
     EXPECT_TRUE((*client.peer(node))->push_segment(segment.hash, segment.bytes, 0, CancelToken(), {}));
-    wire::Install install{.epoch = epoch, .segment = segment.hash};
-    for (const TensorSpec& tensor : chain_.cuts.front().tensors) install.inputs.push_back(tensor.name);
-    for (const TensorSpec& tensor : chain_.cuts.back().tensors) install.outputs.push_back(tensor.name);
-    return install;
+    wire::ProgramStage stage{.segment = segment.hash};
+    for (const TensorSpec& tensor : chain_.cuts.front().tensors) stage.inputs.push_back(tensor.name);
+    for (const TensorSpec& tensor : chain_.cuts.back().tensors) stage.outputs.push_back(tensor.name);
+    return {epoch, {stage}};
   }
   Status send_run(RawCaller& caller, std::uint64_t id, std::uint64_t epoch = 1, std::uint64_t deadline_us = 60'000'000) {
     wire::Run run{.epoch = epoch, .deadline_us = deadline_us};

@@ -34,19 +34,19 @@ TEST_F(FaultsTest, AStageThatLeadsBackIsRefused) {
   const auto session = wire::random_session_id();
   RawCaller camera = raw(0, ConnectionKind::kData, session);
   RawCaller gateway = raw(1, ConnectionKind::kData, session);
-  const auto itself = camera.ask<wire::Installed>(1, passing(1, 0, 2, "camera", address(0)));
+  const auto itself = camera.ask<wire::ProgramInstalled>(1, passing(1, 0, "camera", address(0)));
   ASSERT_FALSE(itself);
   EXPECT_EQ(itself.error().code, ErrorCode::kInvalidArgument) << itself.error().message;
   // camera -> gateway -> camera, whichever way round it is installed.
-  EXPECT_TRUE(gateway.ask<wire::Installed>(1, passing(1, 1, 3, "camera", address(0))));
-  const auto ring = camera.ask<wire::Installed>(2, passing(1, 0, 3, "gateway", address(1)));
+  EXPECT_TRUE(gateway.ask<wire::ProgramInstalled>(1, passing(1, 1, "camera", address(0))));
+  const auto ring = camera.ask<wire::ProgramInstalled>(2, passing(1, 0, "gateway", address(1)));
   ASSERT_FALSE(ring);
   EXPECT_EQ(ring.error().code, ErrorCode::kInvalidArgument) << ring.error().message;
   const auto other_session = wire::random_session_id();
   RawCaller first = raw(0, ConnectionKind::kData, other_session);
   RawCaller second = raw(1, ConnectionKind::kData, other_session);
-  EXPECT_TRUE(first.ask<wire::Installed>(1, passing(1, 0, 3, "gateway", address(1))));
-  EXPECT_FALSE(second.ask<wire::Installed>(1, passing(1, 1, 3, "camera", address(0))));
+  EXPECT_TRUE(first.ask<wire::ProgramInstalled>(1, passing(1, 0, "gateway", address(1))));
+  EXPECT_FALSE(second.ask<wire::ProgramInstalled>(1, passing(1, 1, "camera", address(0))));
 }
 
 // System: a ring over three nodes, which no node can see. Expectation: it ends with its caller.
@@ -57,7 +57,7 @@ TEST_F(FaultsTest, ARingOfThreeEndsWithItsCaller) {
                            raw(2, ConnectionKind::kData, session)};
     const char* next[] = {"gateway", "server", "camera"};
     for (std::uint32_t i = 0; i < 3; ++i)
-      ASSERT_TRUE(callers[i].ask<wire::Installed>(1, passing(1, i, 64, next[i], address((i + 1) % 3))));
+      ASSERT_TRUE(callers[i].ask<wire::ProgramInstalled>(1, passing(1, i, next[i], address((i + 1) % 3))));
   }
   for (std::size_t i = 0; i < 3; ++i) EXPECT_TRUE(soon([&] { return status(i).connections <= 2; })) << i;
 }
@@ -77,7 +77,7 @@ TEST_F(FaultsTest, ReplacedNextNodesAreClosedAndBounded) {
   };
   RawCaller caller = raw(0, ConnectionKind::kData, wire::random_session_id());
   for (std::size_t i = 0; i < others.size(); ++i)
-    ASSERT_TRUE(caller.ask<wire::Installed>(1, passing(1, 0, 2, "other", to_string(others[i]->address())))) << i;
+    ASSERT_TRUE(caller.ask<wire::ProgramInstalled>(1, passing(1, 0, "other", to_string(others[i]->address())))) << i;
   for (std::size_t i = 0; i + 1 < others.size(); ++i) EXPECT_TRUE(soon([&] { return connections(i) == 0; })) << i;
   EXPECT_GT(connections(others.size() - 1), 0u);
   // Also when there is no time to look after them: what is replaced has threads and descriptors until it has been taken apart.
@@ -88,7 +88,7 @@ TEST_F(FaultsTest, ReplacedNextNodesAreClosedAndBounded) {
   const std::size_t before = threads();
   std::size_t most = 0;
   for (std::size_t i = 0; i < 20 * limits::kNodeNextPerCallerMax; ++i) {
-    ASSERT_TRUE(caller.ask<wire::Installed>(1, passing(1, 0, 2, "other", to_string(others[i % 2]->address())))) << i;
+    ASSERT_TRUE(caller.ask<wire::ProgramInstalled>(1, passing(1, 0, "other", to_string(others[i % 2]->address())))) << i;
     most = std::max(most, threads());
   }
   // Each has two, and as many at its other end.
@@ -96,7 +96,7 @@ TEST_F(FaultsTest, ReplacedNextNodesAreClosedAndBounded) {
   // Kept by stages of several plans, they are as many as there may be.
   Status refused;
   for (std::size_t i = 0; i < others.size() && refused; ++i) {
-    const auto installed = caller.ask<wire::Installed>(1, passing(10 + i, 0, 2, "other", to_string(others[i]->address())));
+    const auto installed = caller.ask<wire::ProgramInstalled>(1, passing(10 + i, 0, "other", to_string(others[i]->address())));
     if (!installed) refused = installed.error();
   }
   ASSERT_FALSE(refused);
@@ -108,7 +108,7 @@ TEST_F(FaultsTest, AFrozenCallerIsNoticed) {
   const auto session = wire::random_session_id();
   RawCaller control = raw(0, ConnectionKind::kControl, session);
   RawCaller data = raw(0, ConnectionKind::kData, session);
-  ASSERT_TRUE(data.ask<wire::Installed>(1, whole(0)));
+  ASSERT_TRUE(data.ask<wire::ProgramInstalled>(1, whole(0)));
   gate_.close();
   ASSERT_TRUE(send_run(data, 2));
   ASSERT_TRUE(soon([&] { return gate_.inside() == 1; }));
@@ -123,7 +123,7 @@ TEST_F(FaultsTest, TheEndOfADataConnectionCancelsItsRequest) {
   gate_.close();
   {
     RawCaller data = raw(0, ConnectionKind::kData, session);
-    ASSERT_TRUE(data.ask<wire::Installed>(1, whole(0)));
+    ASSERT_TRUE(data.ask<wire::ProgramInstalled>(1, whole(0)));
     ASSERT_TRUE(send_run(data, 2));
     ASSERT_TRUE(soon([&] { return gate_.inside() == 1; }));
   }
@@ -147,12 +147,12 @@ TEST_F(FaultsTest, RequestIdsBelongToTheirCaller) {
   RawCaller first = raw(0, ConnectionKind::kData, session, "first");
   RawCaller second = raw(0, ConnectionKind::kData, session, "second");
   RawCaller control = raw(0, ConnectionKind::kControl, session, "second");
-  ASSERT_TRUE(first.ask<wire::Installed>(1, whole(0)));
+  ASSERT_TRUE(first.ask<wire::ProgramInstalled>(1, whole(0)));
   gate_.close();
   ASSERT_TRUE(send_run(first, 9));
   ASSERT_TRUE(send_run(second, 9));
   ASSERT_TRUE(soon([&] { return status(0).requests_running == 2; }));
-  ASSERT_TRUE(control.send(9, wire::Cancel{}));
+  ASSERT_TRUE(control.cancel(9));
   const auto cancelled = second.receive<wire::RunResult>();
   ASSERT_FALSE(cancelled);
   EXPECT_EQ(cancelled.error().code, ErrorCode::kCancelled);
@@ -164,8 +164,8 @@ TEST_F(FaultsTest, ACancelThatOvertakesItsRequestIsKept) {
   const auto session = wire::random_session_id();
   RawCaller data = raw(0, ConnectionKind::kData, session);
   RawCaller control = raw(0, ConnectionKind::kControl, session);
-  ASSERT_TRUE(data.ask<wire::Installed>(1, whole(0)));
-  ASSERT_TRUE(control.send(5, wire::Cancel{}));
+  ASSERT_TRUE(data.ask<wire::ProgramInstalled>(1, whole(0)));
+  ASSERT_TRUE(control.cancel(5));
   ASSERT_TRUE(control.ask<wire::Pong>(1, wire::Ping{}));  // the CANCEL has been read
   ASSERT_TRUE(send_run(data, 5));
   const auto cancelled = data.receive<wire::RunResult>();
@@ -191,7 +191,7 @@ TEST_F(FaultsTest, ANextNodeMustBeWhoItIsSaidToBeAndFailuresLookAlike) {
   const auto silent = *transport_->listen({"127.0.0.1", 900});
   std::vector<Error> errors;
   for (const std::string& where : {std::string("127.0.0.1:899"), address(1), std::string("127.0.0.1:900")}) {
-    const auto refused = caller.ask<wire::Installed>(1, passing(1, 0, 2, "elsewhere", where));
+    const auto refused = caller.ask<wire::ProgramInstalled>(1, passing(1, 0, "elsewhere", where));
     ASSERT_FALSE(refused);
     errors.push_back(refused.error());
   }
@@ -228,7 +228,7 @@ TEST_F(FaultsTest, MalformedMessagesAreAnsweredAndTheConnectionGoesOn) {
     EXPECT_EQ(data.last_id(), 7u);
   }
   RawCaller control = raw(0, ConnectionKind::kControl, session);
-  for (const auto type : {wire::FrameType::kPing, wire::FrameType::kCancel, wire::FrameType::kGetStatus}) {
+  for (const auto type : {wire::FrameType::kPing, wire::FrameType::kSession, wire::FrameType::kGetStatus}) {
     ASSERT_TRUE(send_meta(control, type, 5, 100));
     const auto refused = control.receive<wire::Pong>();
     ASSERT_FALSE(refused);
@@ -236,8 +236,8 @@ TEST_F(FaultsTest, MalformedMessagesAreAnsweredAndTheConnectionGoesOn) {
   }
   EXPECT_TRUE(control.ask<wire::NodeStatus>(8, wire::GetStatus{}));
   // A message on the wrong kind of connection, and bulk among heartbeats.
-  EXPECT_EQ(data.ask<wire::Pong>(9, wire::Cancel{}).error().code, ErrorCode::kInvalidArgument);
-  EXPECT_EQ(data.ask<wire::Pong>(9, wire::Installed{}).error().code, ErrorCode::kInvalidArgument);
+  EXPECT_EQ(data.ask<wire::Pong>(9, wire::SessionControl{}).error().code, ErrorCode::kInvalidArgument);
+  EXPECT_EQ(data.ask<wire::Pong>(9, wire::ProgramInstalled{}).error().code, ErrorCode::kInvalidArgument);
   EXPECT_EQ(control.ask<wire::Pong>(9, wire::HasSegments{}).error().code, ErrorCode::kInvalidArgument);
   EXPECT_EQ(control.ask<wire::Pong>(9, wire::Ping{1 << 20}).error().code, ErrorCode::kInvalidArgument);
   EXPECT_TRUE(control.ask<wire::Pong>(10, wire::Ping{}));
@@ -263,7 +263,7 @@ TEST_F(FaultsTest, GoodbyeEndsADataConnectionAndADrainSaysIt) {
   ASSERT_TRUE(leaving.send(0, wire::Goodbye{"enough"}));
   EXPECT_TRUE(leaving.ends());
   RawCaller data = raw(0, ConnectionKind::kData, session);
-  ASSERT_TRUE(data.ask<wire::Installed>(1, whole(0)));
+  ASSERT_TRUE(data.ask<wire::ProgramInstalled>(1, whole(0)));
   gate_.close();
   ASSERT_TRUE(send_run(data, 2));
   ASSERT_TRUE(soon([&] { return gate_.inside() == 1; }));
@@ -465,8 +465,8 @@ class AllowTest : public FaultsTest {
 
 TEST_F(AllowTest, OnlyAllowedNextNodesAreCalled) {
   RawCaller caller = raw(0, ConnectionKind::kData, wire::random_session_id());
-  EXPECT_TRUE(caller.ask<wire::Installed>(1, passing(1, 0, 2, "gateway", address(1))));
-  const auto refused = caller.ask<wire::Installed>(2, passing(2, 0, 2, "server", address(2)));
+  EXPECT_TRUE(caller.ask<wire::ProgramInstalled>(1, passing(1, 0, "gateway", address(1))));
+  const auto refused = caller.ask<wire::ProgramInstalled>(2, passing(2, 0, "server", address(2)));
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kInvalidArgument);
   EXPECT_NE(refused.error().message.find("--allow-next"), std::string::npos) << refused.error().message;

@@ -6,7 +6,6 @@
 #include "models/gates/checked_share.h"
 #include "models/gates/result_age.h"
 #include "models/output/agreement.h"
-#include "net/wire/cache_rule.h"
 
 namespace tideline {
 namespace {
@@ -20,7 +19,7 @@ std::vector<TensorView> views_of(const TensorSet& tensors) {
   return views;
 }
 
-SameRule rule_of(const wire::StageCache& told) { return {static_cast<SameBy>(wire::rule_in(told.same_by)), told.classes}; }
+SameRule rule_of(const wire::StageCache& told) { return {static_cast<SameBy>(told.same_by), told.classes}; }
 
 // Similar features say nothing about the frame's size, nor about their own shapes where the model leaves those open.
 std::uint64_t scope_of(const std::vector<TensorView>& features, std::uint64_t geometry) {

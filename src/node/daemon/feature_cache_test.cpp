@@ -10,7 +10,6 @@
 #include <gmock/gmock.h>
 
 #include "net/client/stage_cache.h"
-#include "net/wire/cache_rule.h"
 #include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
@@ -121,17 +120,6 @@ TEST_F(FeatureCacheTest, LouderFeaturesAreNoHitAndDisplaceNone) {
   }
 }
 
-TEST(FeatureCache, ANodeThatIgnoresMagnitudeMatchesIdenticalFeaturesOnly) {
-  wire::StartStream stream;
-  stream.gates.emplace_back().cache = {.distance = 4, .same_by = static_cast<std::uint8_t>(SameBy::kText)};
-  stream.parts.emplace_back().program.stages.emplace_back().gates.emplace_back().cache = {
-      .distance = 8, .same_by = wire::kNeedsMagnitude | static_cast<std::uint8_t>(SameBy::kBoxes)};
-  EXPECT_TRUE(needs_result_types(stream));
-  const wire::StartStream older = without_result_types(stream, "old");
-  EXPECT_EQ(older.gates[0].cache, wire::StageCache{.distance = 4});
-  EXPECT_EQ(older.parts[0].program.stages[0].gates[0].cache, wire::StageCache{.same_by = 3});
-}
-
 TEST_F(FeatureCacheTest, AHitIsAnsweredWhileTheServerIsGone) {
   ClusterClient client(*transport_, cluster_);
   // The camera has room for one answer, and forgets the first.
@@ -195,15 +183,6 @@ TEST_F(FeatureCacheTest, NoCallerSeesTheAnswersOfAnother) {
   EXPECT_TRUE(ask(one, input(1)).caches.empty());
 }
 
-TEST_F(FeatureCacheTest, AnOldNodeOnTheWayHomeIsNamed) {
-  const OldNode old(*transport_, wire::Hello().capabilities & ~std::uint64_t{wire::kCapCaches});
-  ClusterClient client(*transport_, old.in_place_of_the_first(cluster_));
-  const Status refused = deploy_cached(client, all_on("gateway"), {{.after = 1, .size = 10}});
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("too old for a feature cache"));
-}
-
 TEST_F(FeatureCacheTest, ConcurrentMembersOfASharedCacheGetTheResultsOfTheirOwnInputs) {
   constexpr std::uint32_t kInputs = 12;
   ClusterClient plain(*transport_, cluster_);
@@ -222,14 +201,6 @@ TEST_F(FeatureCacheTest, ConcurrentMembersOfASharedCacheGetTheResultsOfTheirOwnI
         EXPECT_TRUE(is_same(ask(client, input(i)), expected[i]));
       }
     });
-}
-
-TEST_F(FeatureCacheTest, AnOldNodeOnTheWayToASharedCacheIsNamed) {
-  const OldNode old(*transport_, wire::Hello().capabilities & ~wire::kCapSharedCaches);
-  ClusterClient client(*transport_, old.in_place_of_the_first(cluster_));
-  const Status refused = deploy_cached(client, all_on("gateway"), {{.after = 1, .size = 10, .shared = "lobby"}});
-  ASSERT_FALSE(refused);
-  EXPECT_THAT(refused.error().message, HasSubstr("too old for a shared cache"));
 }
 
 class SmallMemory : public FeatureCacheTest {

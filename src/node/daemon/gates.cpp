@@ -40,8 +40,7 @@ Result<std::shared_ptr<StageGates>> StageGates::make(const wire::ProgramStage& p
     Gate gate{.is_probability = told.is_probability, .ending = told.ending};
     gate.rule = {.measure = static_cast<ExitMeasure>(told.measure), .threshold = told.threshold};
     for (const auto& one : told.classes) gate.rule.classes.push_back({one.index, one.threshold});
-    if (made->answers_last())
-      return Error{ErrorCode::kInvalidArgument, "a stage continues after its request's final result"};
+    if (made->answers_last()) return Error{ErrorCode::kInvalidArgument, "a stage continues after its request's final result"};
     // The head reads plain numbers.
     if (told.before || !codec.is_raw() || made->gates_.empty() || (told.ask && there != told.tensors)) {
       TIDELINE_TRY(gate.before, piece(told.before, there, told.tensors, codec, {}));

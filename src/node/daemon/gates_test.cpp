@@ -194,18 +194,6 @@ TEST_F(GatesTest, CodecsOfTheHopsAreThoseOfThePlan) {
   }
 }
 
-TEST_F(GatesTest, AnOldNodeOnTheWayHomeIsNamed) {
-  const std::uint64_t without = wire::Hello().capabilities & ~std::uint64_t{wire::kCapGates};
-  const OldNode old(*transport_, without);
-  const Cluster cluster = old.in_place_of_the_first(cluster_);
-  Plan plan = plan_of(0, loaded_->chain.block_count());
-  ClusterClient client(*transport_, cluster);
-  const Status refused = deploy_gated(client, plan, 1, 1);
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("node 'old' is too old for early exits"));
-}
-
 TEST_F(GatesTest, AnAnswerThatIsWantedElsewhereComesByNoGate) {
   ClusterClient client(*transport_, cluster_);
   Plan plan = *complete_plan(plan_of(1, 4), cluster_);

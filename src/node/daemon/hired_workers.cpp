@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/log_level.h"
 #include "core/base/text.h"
 #include "net/transport/transport.h"
@@ -40,9 +41,9 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
                                                           const std::string& coordinator, std::atomic<std::uint32_t>& running,
                                                           const std::function<bool()>& is_over) {
   if (options.train_folder.empty())
-    return Error{
-        ErrorCode::kUnsupported,
-        fmt::format("training is disabled on node '{}': start it with --train DIR, its data folder", options.name)};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("training is disabled on node '{}': start it with --train DIR, its data folder", options.name),
+                 ErrorReason::kMissingFeature, options.name};
   TIDELINE_CHECK_OK(check_data_name(request.data));
   std::vector<std::string> words{options.train_program,
                                  "worker",
@@ -65,9 +66,8 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
   }
   if (++running > limits::kNodeWorkerProcessesMax) {
     --running;
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("{} training runs are already active on this node; wait for one to finish",
-                             limits::kNodeWorkerProcessesMax)};
+    return Error{ErrorCode::kOverloaded, fmt::format("{} training runs are already active on this node; wait for one to finish",
+                                                     limits::kNodeWorkerProcessesMax)};
   }
   auto process = Process::start({.words = std::move(words), .pipe_output = true});
   if (!process) {

@@ -1,4 +1,4 @@
-// The fields of NODE_STATUS behind wire::kCapHealth. Stateless; thread-safe.
+// The clock, the free disk space and the certificate's expiry in NODE_STATUS. Stateless; thread-safe.
 #pragma once
 
 #include "net/wire/messages.h"

@@ -10,10 +10,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "core/base/refusals.h"
+#include "core/base/error_json.h"
 #include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/machine.h"
@@ -32,7 +33,6 @@ using Kind = wire::MeasureModel::Kind;
 constexpr std::chrono::milliseconds kLook{100};
 constexpr std::chrono::seconds kLastWord{2};
 // Of what the process has said when it failed.
-constexpr std::uint64_t kErrorBytesMax = 1u << 16;
 
 // A file's name, or folders before it: nothing that leads out of the folder.
 bool is_inside(const std::string& name) {
@@ -94,37 +94,27 @@ std::vector<std::string> command_of(const wire::MeasureModel& question, const st
   for (const std::string& shape : question.shapes) words.push_back("--shape=" + shape);
   if (!question.codecs.empty()) words.push_back(fmt::format("--codecs={}", fmt::join(question.codecs, ",")));
   words.push_back(fmt::format("--cut-width={}", question.cut_width));
-  // Callers of earlier releases would refuse a profile with speeds.
-  words.push_back(question.wants_speeds && node.uses_idle_cores ? fmt::format("--workers={}", node.workers)
-                                                                : fmt::format("--threads={}", engine.threads()));
+  words.push_back(node.uses_idle_cores ? fmt::format("--workers={}", node.workers)
+                                       : fmt::format("--threads={}", engine.threads()));
   words.push_back("--device=" + engine.device());
   words.push_back(fmt::format("--time={}ms", question.time_ms));
   words.push_back("--out=" + folder + "/profile.json");
   if (node.memory_bytes > 0) words.push_back(fmt::format("--memory={}B", node.memory_bytes));
-  words.emplace_back("--background");
+  words.insert(words.end(), {"--background", "--output=json"});
   return words;
 }
 
-// What the process has said against going on, without the words that are about this host.
-std::string last_words(const std::string& file, const std::string& folder) {
-  const auto said = read_file(file, kErrorBytesMax);
-  if (!said) return "";
-  std::string last;
-  for (const std::string& line : split(*said, '\n'))
-    if (line.starts_with("tideline: ")) last = line.substr(std::string_view("tideline: ").size());
-  for (std::size_t at = last.find(folder); at != std::string::npos; at = last.find(folder, at)) {
-    const std::size_t end = last.find('/', at + folder.size() + 1);
-    last.erase(at, end == std::string::npos ? folder.size() : end + 1 - at);
+// The error that the process has printed as JSON, without the paths of this host.
+std::optional<Error> reported_error(std::string line, const std::string& folder) {
+  for (std::size_t at = line.find(folder); at != std::string::npos; at = line.find(folder, at)) {
+    const std::size_t end = line.find_first_of("/\"", at + folder.size() + 1);
+    line.erase(at, end == std::string::npos || line[end] != '/' ? folder.size() : end + 1 - at);
   }
-  return last;
-}
-
-// As exit_code_of() of the program has them.
-ErrorCode code_of(const ProcessEnd& end) {
-  if (end.signal != 0) return ErrorCode::kOverloaded;
-  return end.exit_code == 3 || end.exit_code == 2 ? ErrorCode::kInvalidArgument
-         : end.exit_code == 7                     ? ErrorCode::kOverloaded
-                                                  : ErrorCode::kInternal;
+  auto printed = nlohmann::json::parse(line, nullptr, false);
+  if (!printed.contains("error") || !printed["error"].is_object()) return std::nullopt;
+  // The caller has chosen the arguments.
+  if (printed["error"]["code"] == "USAGE") printed["error"]["code"] = to_string(ErrorCode::kInvalidArgument);
+  return error_from_json(printed["error"]);
 }
 
 std::uint64_t random_number() {
@@ -188,10 +178,11 @@ Measurements::Part Measurements::part_of(const Job* job, std::uint64_t offset) c
 
 Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& question, const std::string& owner) {
   if (options_.profile_program.empty())
-    return Error{ErrorCode::kUnsupported, fmt::format("node '{}' does not measure models", options_.name)};
+    return Error{ErrorCode::kUnsupported, fmt::format("node '{}' does not measure models", options_.name),
+                 ErrorReason::kMissingFeature, options_.name};
   if (question.files.empty()) {
     Part about = part_of(nullptr, 0);
-    if (question.wants_speeds && options_.uses_idle_cores) about.message.cores = static_cast<std::uint32_t>(options_.workers);
+    if (options_.uses_idle_cores) about.message.cores = static_cast<std::uint32_t>(options_.workers);
     return about;
   }
   TIDELINE_CHECK_OK(check_names(question));
@@ -222,8 +213,7 @@ Result<Measurements::Part> Measurements::begin(const wire::MeasureModel& questio
   if (is_full())
     if (const auto ended = std::ranges::find_if(jobs_, is_spare); ended != jobs_.end()) jobs_.erase(ended);
   if (is_full())
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("{} models are being measured here already; try again later", jobs_.size())};
+    return Error{ErrorCode::kOverloaded, fmt::format("{} models are being measured here already; try again later", jobs_.size())};
   if (!works_) {
     // The last thread has nothing more to do with the mutex.
     if (thread_.joinable()) thread_.join();
@@ -322,11 +312,11 @@ Result<std::string> Measurements::measure(Job& job) {
   }
   const std::string& name = job.question.files.front().name;
   log(LogLevel::kInfo, fmt::format("measuring {}", printable(name, 100)));
-  const std::string errors = folder + "/errors";
   TIDELINE_TRY(Process process,
                Process::start({.words = command_of(job.question, options_.profile_program, folder, engine_, options_),
                                .pipe_output = true,
-                               .error_file = errors}));
+                               .error_file = "/dev/null"}));
+  std::string last_line;
   while (true) {
     const Bytes room = headroom(job, process);
     if (room == 0)
@@ -336,6 +326,7 @@ Result<std::string> Measurements::measure(Job& job) {
           ErrorReason::kMemoryLimit};
     const auto line = process.read_line(deadline_in(std::min(kLook, time_to_fill(room))), CancelToken());
     if (line) {
+      last_line = *line;
       // "42 % blocks"
       std::uint32_t percent = 0;
       const auto [end, status] = std::from_chars(line->data(), line->data() + line->size(), percent);
@@ -352,10 +343,10 @@ Result<std::string> Measurements::measure(Job& job) {
   }
   const ProcessEnd end = process.wait(deadline_in(kLastWord)).value_or(ProcessEnd{.signal = 9});
   if (!end.good()) {
-    const std::string why = last_words(errors, folder);
-    return received_error(code_of(end),
-                          fmt::format("'{}' cannot be measured: {}", printable(name, 100),
-                                      why.empty() ? "its process ended with " + to_string(end) : printable(why, 400)));
+    const Error silent{end.signal != 0 ? ErrorCode::kOverloaded : ErrorCode::kInternal,
+                       "its process ended with " + to_string(end)};
+    return with_context(reported_error(std::move(last_line), folder).value_or(silent),
+                        fmt::format("'{}' cannot be measured", printable(name, 100)));
   }
   TIDELINE_TRY(std::string profile, read_file(folder + "/profile.json", limits::kConfigFileBytesMax));
   if (profile.empty()) return Error{ErrorCode::kInternal, "the profile is empty"};

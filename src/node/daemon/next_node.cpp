@@ -28,13 +28,15 @@ NextNode::NextNode(NodeCore& core, PeerOptions options) : core_(core), options_(
 NextNode::~NextNode() = default;
 
 Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
-  const Error unreachable{
-      ErrorCode::kDisconnected,
-      fmt::format("the next node '{}' cannot be reached from here (is it running, and not behind NAT or a firewall?)",
-                  options_.peer_name)};
+  const auto unreachable = [&] {
+    return with_fix({ErrorCode::kDisconnected,
+                     fmt::format("the next node '{}' cannot be reached from '{}'", options_.peer_name, options_.own_name),
+                     ErrorReason::kNone, options_.peer_name},
+                    "is it running, and not behind NAT or a firewall?");
+  };
   std::unique_lock lock(mutex_);
-  if (!changed_.wait_until(lock, deadline, [&] { return !connecting_; })) return unreachable;
-  if (shut_down_) return unreachable;
+  if (!changed_.wait_until(lock, deadline, [&] { return !connecting_; })) return unreachable();
+  if (shut_down_) return unreachable();
   if (peer_ && peer_->still_there()) return peer_;
   connecting_ = true;
   const std::shared_ptr<Peer> lost = std::move(peer_);
@@ -55,8 +57,10 @@ Result<std::shared_ptr<Peer>> NextNode::connected(SteadyTime deadline) {
     failures.log(options_.peer_name, LogLevel::kInfo,
                  fmt::format("cannot reach next node '{}' at {}: {}", options_.peer_name, to_string(options_.address),
                              made.error().message));
-    // The peer has removed addresses from these.
-    return is_denial(made.error().code) || made.error().reason == ErrorReason::kConnectionQuota ? made.error() : unreachable;
+    // These hold no address, and reveal only that a node has answered.
+    const Error& error = made.error();
+    const bool has_refused = error.reason == ErrorReason::kOtherVersion || error.reason == ErrorReason::kConnectionQuota;
+    return has_refused || is_denial(error.code) ? error : unreachable();
   }
   connecting.result = std::move(*made);
   return connecting.result;
@@ -222,8 +226,7 @@ std::shared_ptr<NextNode> NextWays::lead_to(const std::string& name) const {
 Status may_call(const std::vector<std::string>& allow_next, const std::string& name, const std::string& address) {
   TIDELINE_TRY(const Address where, parse_address(address));
   if (may_lead_to(allow_next, where)) return {};
-  return Error{ErrorCode::kInvalidArgument,
-               fmt::format("this node may not call '{}' at the address given (--allow-next)", name),
+  return Error{ErrorCode::kInvalidArgument, fmt::format("this node may not call '{}' at the address given (--allow-next)", name),
                ErrorReason::kNextNotAllowed};
 }
 

@@ -28,8 +28,8 @@ Status NodeCaches::authorise(const std::string& name, const Principal& principal
   if (members != sharing_.members.end() && (members->second.contains(principal.name) || members->second.contains("*"))) return {};
   // The same whether or not the name exists.
   return Error{ErrorCode::kPermissionDenied,
-               fmt::format("'{0}' may not use the shared cache '{1}': start '{2}' with --shared-cache {1}={0}",
-                           principal.name, name, node_)};
+               fmt::format("'{0}' may not use the shared cache '{1}': start '{2}' with --shared-cache {1}={0}", principal.name,
+                           name, node_)};
 }
 
 Bytes NodeCaches::reserved_bytes() const {

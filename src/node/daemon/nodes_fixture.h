@@ -17,6 +17,7 @@
 #include "models/model/segment.h"
 #include "models/zoo/zoo.h"
 #include "net/client/client.h"
+#include "net/wire/link_messages.h"
 #include "node/daemon/node.h"
 
 namespace tideline {
@@ -112,15 +113,13 @@ class NodesTest : public ::testing::Test {
 class RawCaller {
  public:
   RawCaller(Transport& transport, const Address& address, wire::ConnectionKind kind, const wire::SessionId& session,
-            std::string name = "raw", wire::Role role = wire::Role::kCaller,
-            std::uint64_t capabilities = wire::Hello().capabilities)
+            std::string name = "raw", wire::Role role = wire::Role::kCaller)
       : channel_(std::move(*transport.connect(address, later()))) {
     wire::Hello hello;
     hello.role = role;
     hello.kind = kind;
     hello.session = session;
     hello.name = std::move(name);
-    hello.capabilities = capabilities;
     greeted_ = channel_.greet(hello, later());
   }
   const Result<wire::Hello>& greeted() const { return greeted_; }
@@ -148,6 +147,10 @@ class RawCaller {
     TIDELINE_CHECK_OK(send(id, question, payload));
     return receive<Answer>();
   }
+  // On a CONTROL connection.
+  Status cancel(std::uint64_t id) {
+    return send(id, wire::SessionControl{wire::SessionControl::Action::kCancel, greeted_->session});
+  }
   std::uint64_t last_id() const { return id_; }
   // Whether the node ends the connection before long.
   bool ends() {
@@ -163,61 +166,6 @@ class RawCaller {
   Channel channel_;
   Result<wire::Hello> greeted_ = Error{};
   std::uint64_t id_ = 0;
-};
-
-// A source's node of an earlier release, which says yes to everything and would forget what it does not know.
-class OldNode {
- public:
-  OldNode(Transport& transport, std::uint64_t capabilities)
-      : capabilities_(capabilities), listener_(std::move(*transport.listen(where_))), accepting_([this] {
-          while (auto connection = listener_->accept(later()))
-            threads_.emplace_back([this, channel = std::make_shared<Channel>(std::move(*connection))] { serve(*channel); });
-        }) {}
-  ~OldNode() {
-    stop_ = true;
-    listener_->shutdown();
-    accepting_.join();
-    for (std::thread& thread : threads_) thread.join();
-  }
-  OldNode(const OldNode&) = delete;
-  OldNode& operator=(const OldNode&) = delete;
-
-  Cluster in_place_of_the_first(Cluster cluster) const {
-    cluster.nodes[0].name = "old";
-    cluster.nodes[0].host = where_.host;
-    cluster.nodes[0].port = where_.port;
-    return cluster;
-  }
-
- private:
-  static SteadyTime later() { return deadline_in(std::chrono::seconds(20)); }
-  void serve(Channel& channel) const {
-    const auto hello = channel.await_hello(later());
-    wire::Hello ours;
-    ours.name = "old";
-    ours.capabilities = capabilities_;
-    if (!hello || !channel.welcome(ours, *hello, nullptr, later())) return;
-    while (!stop_) {
-      const auto frame = channel.receive(deadline_in(std::chrono::milliseconds(50)));
-      if (!frame && frame.error().code == ErrorCode::kDeadlineExceeded) continue;
-      if (!frame) return;
-      wire::FrameType type = frame->header.type;
-      const std::uint64_t id = frame->header.request_id;
-      if (const auto forward = decode<wire::Forward>(*frame)) type = forward->inner;
-      if (!channel.skip_payload(*frame, later())) return;
-      if (type == wire::FrameType::kPing) (void)channel.send(id, wire::Pong{}, later());
-      if (type == wire::FrameType::kHasSegments) (void)channel.send(id, wire::SegmentsMissing{}, later());
-      if (type == wire::FrameType::kInstall) (void)channel.send(id, wire::Installed{1, 0, 0}, later());
-      if (type == wire::FrameType::kInstallProgram) (void)channel.send(id, wire::ProgramInstalled{1, 0}, later());
-    }
-  }
-
-  const Address where_{"127.0.0.1", 700};
-  const std::uint64_t capabilities_;
-  std::atomic<bool> stop_{false};
-  std::unique_ptr<Listener> listener_;
-  std::vector<std::thread> threads_;
-  std::thread accepting_;  // last: it uses the others
 };
 
 }  // namespace tideline

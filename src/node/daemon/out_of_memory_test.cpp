@@ -43,10 +43,10 @@ TEST_F(NodesTest, RequestsWithoutRoomInTheQueueAreAnswered) {
   const Segment all = *extract_segment(*model_, chain_, 0, chain_.block_count() - 1);
   ClusterClient client(*transport_, cluster_);
   ASSERT_TRUE((*client.peer(0))->push_segment(all.hash, all.bytes, 0, CancelToken(), {}));
-  wire::Install install{.epoch = 1, .stage = 0, .stages = 1, .segment = all.hash};
-  for (const TensorSpec& input : all.inputs) install.inputs.push_back(input.name);
-  for (const TensorSpec& output : all.outputs) install.outputs.push_back(output.name);
-  ASSERT_TRUE(caller.ask<wire::Installed>(1, install));
+  wire::ProgramStage stage{.segment = all.hash};
+  for (const TensorSpec& input : all.inputs) stage.inputs.push_back(input.name);
+  for (const TensorSpec& output : all.outputs) stage.outputs.push_back(output.name);
+  ASSERT_TRUE(caller.ask<wire::ProgramInstalled>(1, wire::InstallProgram{1, {stage}}));
   wire::Run run{.epoch = 1, .stage = 0, .deadline_us = 60'000'000};
   const TensorView input = views()[0];
   run.tensors.push_back(*wire::wire_tensor(0, input.spec->dtype, input.spec->shape));

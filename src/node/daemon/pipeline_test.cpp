@@ -389,10 +389,10 @@ TEST_F(PipelineTest, WhatIsOverTheCreditIsRefused) {
     return Status();
   };
   RawCaller caller(*transport_, options_[0].listen, wire::ConnectionKind::kData, wire::random_session_id());
-  wire::Install install{.epoch = 1, .segment = whole.hash};
-  for (const TensorSpec& tensor : chain_.cuts.front().tensors) install.inputs.push_back(tensor.name);
-  for (const TensorSpec& tensor : chain_.cuts.back().tensors) install.outputs.push_back(tensor.name);
-  ASSERT_TRUE(caller.ask<wire::Installed>(1, install));
+  wire::ProgramStage stage{.segment = whole.hash};
+  for (const TensorSpec& tensor : chain_.cuts.front().tensors) stage.inputs.push_back(tensor.name);
+  for (const TensorSpec& tensor : chain_.cuts.back().tensors) stage.outputs.push_back(tensor.name);
+  ASSERT_TRUE(caller.ask<wire::ProgramInstalled>(1, wire::InstallProgram{1, {stage}}));
   wire::Run run{.epoch = 1, .deadline_us = 60'000'000};
   run.tensors.push_back(*wire::wire_tensor(0, inputs_[0].spec.dtype, inputs_[0].spec.shape));
   const std::span<const std::byte> payload[] = {inputs_[0].data.span()};

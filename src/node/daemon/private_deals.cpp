@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/base/error_reason.h"
 #include "net/wire/messages.h"
 
 namespace tideline {
@@ -22,7 +23,7 @@ Result<PrivateDeals::Half> PrivateDeals::take(const Sha256& ticket, const std::s
   const MutexLock lock(mutex_);
   const auto found = entries_.find(ticket);
   if (found == entries_.end())
-    return Error{ErrorCode::kNotFound, "this deal is used, expired or unknown; start a new one"};
+    return Error{ErrorCode::kNotFound, "this deal is used, expired or unknown; start a new one", ErrorReason::kLostOnNode};
   if (found->second.half.server != server || found->second.half.owner != owner)
     return Error{ErrorCode::kPermissionDenied, "only the server of a deal may fetch its material"};
   return std::move(entries_.extract(found).mapped().half);

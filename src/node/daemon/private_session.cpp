@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "core/base/refusals.h"
 #include "core/base/log.h"
+#include "core/base/refusals.h"
 #include "models/private_model/party_memory.h"
 #include "models/twoparty/party.h"
 #include "node/daemon/private_memory.h"

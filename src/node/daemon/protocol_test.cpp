@@ -1,6 +1,9 @@
 // Goal: sentences of docs/internals/protocol.md about one connection, held against a node. Method: a caller that speaks by hand.
 #include <atomic>
+#include <numeric>
 
+#include "core/base/error_kinds.h"
+#include "core/base/refusals.h"
 #include "node/daemon/faults_fixture.h"
 
 namespace tideline {
@@ -14,7 +17,7 @@ class ProtocolTest : public FaultsTest {};
 
 TEST_F(ProtocolTest, WhatCannotRunIsAnsweredAtOnce) {
   RawCaller data = raw(0, ConnectionKind::kData, wire::random_session_id());
-  ASSERT_TRUE(data.ask<wire::Installed>(1, whole(0)));
+  ASSERT_TRUE(data.ask<wire::ProgramInstalled>(1, whole(0)));
   std::atomic<int> runs{0};
   hooked_->before_run = [&](const RunOptions&) {
     ++runs;
@@ -34,39 +37,6 @@ TEST_F(ProtocolTest, WhatCannotRunIsAnsweredAtOnce) {
   EXPECT_EQ(runs, 1);
 }
 
-// System: a caller of before there were credits, with more requests at once than credit is given. Expectation: no CREDIT comes,
-// and every request is answered in its turn, as the node reads no further than it has room.
-TEST_F(ProtocolTest, WhoKnowsNoCreditsIsReadAsFarAsThereIsRoom) {
-  const auto first_word = [&](std::uint64_t capabilities) {
-    RawCaller caller(*transport_, options_[0].listen, ConnectionKind::kData, wire::random_session_id(), "raw",
-                     wire::Role::kCaller, capabilities);
-    EXPECT_TRUE(caller.send(1, wire::GetStatus{}));
-    const auto frame = caller.channel().receive(deadline_in(20s));
-    return frame ? frame->header.type : wire::FrameType::kError;
-  };
-  EXPECT_EQ(first_word(wire::Hello().capabilities), wire::FrameType::kCredit);
-  EXPECT_EQ(first_word(wire::kCapPayloadChecksum), wire::FrameType::kNodeStatus);
-
-  RawCaller caller(*transport_, options_[0].listen, ConnectionKind::kData, wire::random_session_id(), "raw", wire::Role::kCaller,
-                   wire::kCapPayloadChecksum);
-  ASSERT_TRUE(caller.ask<wire::Installed>(1, whole(0)));
-  gate_.close();
-  constexpr std::uint64_t kSent = 2 * wire::kCreditRequests;
-  std::thread sending([&] {
-    for (std::uint64_t id = 0; id < kSent; ++id) EXPECT_TRUE(send_run(caller, 100 + id));
-  });
-  EXPECT_TRUE(soon([&] { return gate_.inside() == 1; }));
-  std::this_thread::sleep_for(50ms);  // it could go wrong meanwhile
-  EXPECT_LE(status(0).requests_running, wire::kCreditRequests + 2);
-  gate_.open();
-  for (std::uint64_t id = 0; id < kSent; ++id) {
-    const auto answer = caller.receive<wire::RunResult>();
-    EXPECT_TRUE(answer) << answer.error().message;
-    EXPECT_EQ(caller.last_id(), 100 + id);
-  }
-  sending.join();
-}
-
 // System: two control connections that never beat, one of them of a caller with a data connection too. Expectation: the lonely
 // one ends, the other one stays.
 TEST_F(ProtocolTest, AControlConnectionThatNeverBeatsEndsUnlessItsCallerHasOthers) {
@@ -79,23 +49,48 @@ TEST_F(ProtocolTest, AControlConnectionThatNeverBeatsEndsUnlessItsCallerHasOther
   EXPECT_TRUE(kept.ask<wire::Pong>(1, wire::Ping{}));
 }
 
-// System: a caller that has not said that it knows the load in NODE_STATUS asks a node behind another. Expectation: it is told
-// what it can read, whoever says it.
-TEST_F(ProtocolTest, WhatIsPassedOnIsWhatTheCallerKnows) {
+// System: a peer that replies as release 1.3.0 does, at the address of the server. Expectation: one refusal, the same on every
+// way.
+TEST_F(ProtocolTest, ANodeOfAnotherVersionIsNamedDirectlyAndBehindOthers) {
+  nodes_[2].reset();
+  const auto listener = transport_->listen(options_[2].listen).value();
+  std::thread server([&] {
+    while (auto connection = listener->accept(deadline_in(20s))) {
+      Channel channel(std::move(*connection));
+      const wire::Hello reply{.version_max = 1, .version_min = 1, .role = wire::Role::kNode, .status = 3, .name = "server"};
+      const auto bytes = wire::encode_hello(reply).value();
+      const std::span<const std::byte> piece(bytes);
+      if (channel.await_hello(deadline_in(20s)) && channel.connection().send({&piece, 1}, deadline_in(20s)))
+        channel.connection().finish(deadline_in(20s));
+    }
+  });
+  const Error refusal = with_node(wire::other_version("node 'server'", 1), "server");
   ClusterClient client(*transport_, cluster_);
-  ASSERT_TRUE(deploy(client, all_on("gateway")));
-  ASSERT_TRUE(client.run(views(), {}));
-  const wire::Forward question{.path = {{"gateway", address(1)}}, .inner = wire::FrameType::kGetStatus, .meta = {}};
-  const auto load_for = [&](std::uint64_t capabilities) {
-    RawCaller caller(*transport_, options_[0].listen, wire::ConnectionKind::kData, wire::random_session_id(), "raw",
-                     wire::Role::kCaller, capabilities);
-    const auto status = caller.ask<wire::NodeStatus>(1, question);
-    EXPECT_TRUE(status) << status.error().message;
-    EXPECT_EQ(status->name, "gateway");
-    return status->load_ppm;
-  };
-  EXPECT_GT(load_for(wire::Hello().capabilities), 0u);
-  EXPECT_EQ(load_for(wire::Hello().capabilities & ~std::uint64_t{wire::kCapAnswers}), 0u);
+  EXPECT_EQ(client.peer(2).error(), refusal);
+  EXPECT_EQ(client.status(2, uncancellable(deadline_in(20s))).error(), refusal);
+  EXPECT_EQ(deploy(client, all_on("server")).error(), refusal);
+  EXPECT_TRUE(is_offline(refusal));
+  listener->shutdown();
+  server.join();
+}
+
+TEST_F(ProtocolTest, ALargeTensorPassesTwoNodesUnchanged) {
+  const auto session = wire::random_session_id();
+  RawCaller gateway = raw(1, ConnectionKind::kData, session), camera = raw(0, ConnectionKind::kData, session);
+  ASSERT_TRUE(gateway.ask<wire::ProgramInstalled>(1, passing(1, 1)));
+  ASSERT_TRUE(camera.ask<wire::ProgramInstalled>(1, passing(1, 0, "gateway", address(1))));
+  std::vector<std::uint32_t> sent(5'000'000), back(sent.size());
+  std::iota(sent.begin(), sent.end(), 1U);
+  const std::span<const std::byte> payload[] = {std::as_bytes(std::span(sent))};
+  const std::int64_t shape[] = {std::ssize(payload[0])};
+  const wire::Run run{.epoch = 1, .deadline_us = 60'000'000, .tensors = {wire::wire_tensor(0, DType::kUint8, shape).value()}};
+  ASSERT_TRUE(camera.send(2, run, payload));
+  Frame frame = camera.channel().receive(deadline_in(60s)).value();
+  while (frame.header.type == wire::FrameType::kCredit) frame = camera.channel().receive(deadline_in(60s)).value();
+  ASSERT_EQ(decode<wire::RunResult>(frame).value().tensors, run.tensors);
+  const std::span<std::byte> into[] = {std::as_writable_bytes(std::span(back))};
+  ASSERT_TRUE(camera.channel().receive_payload(frame, into, deadline_in(60s)));
+  EXPECT_TRUE(back == sent);
 }
 
 // System: the next node ends and comes back. Expectation: a request meanwhile is told who is gone, and the next one reaches it
@@ -103,9 +98,9 @@ TEST_F(ProtocolTest, WhatIsPassedOnIsWhatTheCallerKnows) {
 TEST_F(ProtocolTest, ANextNodeThatComesBackIsCalledAgain) {
   const auto session = wire::random_session_id();
   RawCaller gateway = raw(1, ConnectionKind::kData, session);
-  ASSERT_TRUE(gateway.ask<wire::Installed>(1, passing(1, 1, 2)));
+  ASSERT_TRUE(gateway.ask<wire::ProgramInstalled>(1, passing(1, 1)));
   RawCaller camera = raw(0, ConnectionKind::kData, session);
-  ASSERT_TRUE(camera.ask<wire::Installed>(1, passing(1, 0, 2, "gateway", address(1))));
+  ASSERT_TRUE(camera.ask<wire::ProgramInstalled>(1, passing(1, 0, "gateway", address(1))));
   ASSERT_TRUE(send_run(camera, 2));
   EXPECT_TRUE(camera.receive<wire::RunResult>());
   nodes_[1].reset();

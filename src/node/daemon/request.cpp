@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "net/client/stage_cache.h"
@@ -39,10 +40,6 @@ class OutgoingAnswer final : public Outgoing {
 
   Status write(Channel& channel) override {
     leave();
-    if (!upstream_->knows_denials()) {
-      if (error) wire::downgrade_denials(*error);
-      wire::downgrade_denials(result.absent);
-    }
     const SteadyTime until = upstream_->patience(tensors.total_bytes());
     Status sent = error ? channel.send(id_, *error, until) : channel.send(id_, result, tensors.bytes, until);
     // What may not be sent was not: the caller hears why.
@@ -60,7 +57,7 @@ class OutgoingAnswer final : public Outgoing {
   void count() const {
     NodeCore& core = upstream_->core();
     // Dropped for its deadline, or cancelled by its caller, as when another route has answered first.
-    if (error && error->code == ErrorCode::kCancelled) {
+    if (error && error->error.code == ErrorCode::kCancelled) {
       ++core.request_metrics.frames_dropped;
       return;
     }
@@ -73,7 +70,7 @@ class OutgoingAnswer final : public Outgoing {
   // "request 7 of 'caller': 12.3 ms, 11.9 ms of it in the engine; 40 B back".
   std::string describe() const {
     const std::string whose = fmt::format("request {} of '{}'", id_, upstream_->caller().name());
-    if (error) return fmt::format("{} failed: {}", whose, wire::to_error(*error).message);
+    if (error) return fmt::format("{} failed: {}", whose, error->error.message);
     // The last timing is this node's, where it has computed or passed on.
     const wire::StageTiming here = result.stages.empty() ? wire::StageTiming{} : result.stages.back();
     const auto millis = [](std::uint64_t ns) { return format_millis(Millis(static_cast<double>(ns) / 1e6)); };
@@ -106,8 +103,8 @@ Request::~Request() {
   if (answered_) return;
   try {
     auto outgoing = std::make_unique<OutgoingAnswer>(from_, id_);
-    outgoing->error = wire::to_message({ErrorCode::kOverloaded, "out of memory or threads; try again later"},
-                                       from_->core().options.name);
+    outgoing->error =
+        wire::to_message({ErrorCode::kOverloaded, "out of memory or threads; try again later"}, from_->core().options.name);
     outgoing->counts = true;
     from_->outbox().post(std::move(outgoing));
   } catch (const std::exception&) {
@@ -121,7 +118,8 @@ Request::~Request() {
 
 std::optional<Error> Request::over(SteadyTime now) const {
   if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request"};
-  if (now > deadline) return Error{ErrorCode::kDeadlineExceeded, "the deadline passed while the request waited here"};
+  if (now > deadline)
+    return Error{ErrorCode::kDeadlineExceeded, "the deadline passed while the request waited here", ErrorReason::kShed};
   return std::nullopt;
 }
 
@@ -147,12 +145,6 @@ void Request::answer(std::unique_ptr<Request> request) {
   if (const double load = request->timings.size() == 1 ? request->from_->core().slot.recent_load() : 0; load >= 0.5)
     request->timings.back().load_percent = static_cast<std::uint8_t>(std::lround(100 * load));
   outgoing->result.stages = std::move(request->timings);
-  if (!request->from_->knows_load())
-    for (wire::StageTiming& timing : outgoing->result.stages) timing.load_percent = 0;
-  if (!request->from_->knows_codecs())
-    for (wire::StageTiming& timing : outgoing->result.stages) timing.decode_ns = timing.encode_ns = 0;
-  if (!request->from_->knows_hedges())
-    for (wire::StageTiming& timing : outgoing->result.stages) timing.path = {};
   outgoing->tensors = std::move(request->tensors);
   request->answered_ = outgoing->counts = true;
   Upstream& upstream = *request->from_;
@@ -160,14 +152,9 @@ void Request::answer(std::unique_ptr<Request> request) {
 }
 
 void Request::fail(std::unique_ptr<Request> request, const Error& error) {
-  wire::ErrorMessage message = wire::to_message(error, request->from_->core().options.name);
-  fail(std::move(request), std::move(message));
-}
-
-void Request::fail(std::unique_ptr<Request> request, wire::ErrorMessage message) {
   auto outgoing = std::make_unique<OutgoingAnswer>(request->from_, request->id_);
-  outgoing->is_late = message.code == ErrorCode::kDeadlineExceeded || Clock::now() > request->deadline;
-  outgoing->error = std::move(message);
+  outgoing->is_late = error.code == ErrorCode::kDeadlineExceeded || Clock::now() > request->deadline;
+  outgoing->error = wire::to_message(error, request->from_->core().options.name);
   request->answered_ = outgoing->counts = true;
   request->from_->outbox().post(std::move(outgoing));
 }

@@ -37,8 +37,6 @@ class Request {
   // The terminal answers; each takes the request. `tensors` is the result.
   static void answer(std::unique_ptr<Request> request);
   static void fail(std::unique_ptr<Request> request, const Error& error);
-  // As another node has said it.
-  static void fail(std::unique_ptr<Request> request, wire::ErrorMessage message);
 
  private:
   Request(std::shared_ptr<Upstream> from, std::uint64_t id, std::uint64_t epoch, SteadyTime came, SteadyTime until)

@@ -18,6 +18,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/platform/files.h"
 #include "net/client/divided_file.h"
@@ -94,7 +95,8 @@ Descriptor create(const std::string& path) {
 std::chrono::seconds age_of(const struct stat& status) { return std::chrono::seconds(::time(nullptr) - status.st_mtim.tv_sec); }
 
 Error full(int reason) {
-  return {ErrorCode::kOverloaded, fmt::format("cannot add to the segment folder: {}", std::strerror(reason))};
+  return {ErrorCode::kOverloaded, fmt::format("cannot add to the segment folder: {}", std::strerror(reason)),
+          ErrorReason::kStoreFull};
 }
 
 // Adds the whole file to `stream`; says how many bytes that were.
@@ -251,7 +253,8 @@ Result<Bytes> SegmentStore::size(const Sha256& hash) const {
   std::error_code status;
   const auto bytes = fs::file_size(path(hash), status);
   if (!status) return static_cast<Bytes>(bytes);
-  return Error{ErrorCode::kNotFound, fmt::format("segment {} is not here; push it again", hash.hex().substr(0, 12))};
+  return Error{ErrorCode::kNotFound, fmt::format("segment {} is not here; push it again", hash.hex().substr(0, 12)),
+               ErrorReason::kLostOnNode};
 }
 
 std::size_t SegmentStore::count() const {
@@ -263,20 +266,21 @@ std::size_t SegmentStore::count() const {
 }
 
 Result<std::string> SegmentStore::read(const Sha256& hash) const {
-  const Error missing{ErrorCode::kNotFound,
-                      fmt::format("segment {} is not here; push it again", hash.hex().substr(0, 12))};
+  const Error missing{ErrorCode::kNotFound, fmt::format("segment {} is not here; push it again", hash.hex().substr(0, 12)),
+                      ErrorReason::kLostOnNode};
   if (!open_regular(path(hash), O_RDONLY)) return missing;
   auto bytes = read_file(path(hash), limits::kSegmentBytesMax);
   if (!bytes) return missing;
   if (sha256(*bytes) == hash) return bytes;
   ::unlink(path(hash).c_str());
-  return Error{ErrorCode::kCorrupt, fmt::format("segment {} was damaged on disk and has been deleted; push it again",
-                                                hash.hex().substr(0, 12))};
+  return Error{ErrorCode::kCorrupt,
+               fmt::format("segment {} was damaged on disk and has been deleted; push it again", hash.hex().substr(0, 12))};
 }
 
 Result<std::string> SegmentStore::verified_file(const Sha256& hash) const {
   if (has(hash)) return path(hash);
-  return Error{ErrorCode::kNotFound, fmt::format("segment {} is not here; push it again", hash.hex().substr(0, 12))};
+  return Error{ErrorCode::kNotFound, fmt::format("segment {} is not here; push it again", hash.hex().substr(0, 12)),
+               ErrorReason::kLostOnNode};
 }
 
 Status SegmentStore::copy_to(const Sha256& hash, const std::string& file) const {
@@ -417,11 +421,13 @@ Status SegmentStore::make_room_in_quota(const std::string& owner, Bytes total) {
   if (wanted.bytes > quota_)
     return Error{ErrorCode::kOverloaded,
                  fmt::format("a segment of {} does not fit: '{}' stores {} and may store {} (--identity-store-bytes)",
-                             format_bytes(total), owner, format_bytes(wanted.bytes - total), format_bytes(quota_))};
+                             format_bytes(total), owner, format_bytes(wanted.bytes - total), format_bytes(quota_)),
+                 ErrorReason::kStoreFull};
   if (wanted.segments > kSegmentsMax || upload_count > kUploadsMax)
     return Error{ErrorCode::kOverloaded,
                  fmt::format("'{}' has reached the limit of {} segments or {} concurrent uploads; try again later", owner,
-                             kSegmentsMax, kUploadsMax)};
+                             kSegmentsMax, kUploadsMax),
+                 ErrorReason::kUploadsBusy};
   return {};
 }
 
@@ -446,12 +452,13 @@ Status SegmentStore::make_room(const wire::SessionId& session, const std::string
   if (use.segments >= limits::kNodeSegmentsMax)
     return Error{
         ErrorCode::kOverloaded,
-        fmt::format(
-            "the node holds the maximum of {} segments and none can be evicted yet: delete some in its --store folder",
-            use.segments)};
+        fmt::format("the node holds the maximum of {} segments and none can be evicted yet: delete some in its --store folder",
+                    use.segments),
+        ErrorReason::kStoreFull};
   const Error no_room{ErrorCode::kOverloaded,
-                      fmt::format("a segment of {} does not fit: the folder may hold {} (--store-bytes)",
-                                  format_bytes(total), format_bytes(bytes_max_))};
+                      fmt::format("a segment of {} does not fit: the folder may hold {} (--store-bytes)", format_bytes(total),
+                                  format_bytes(bytes_max_)),
+                      ErrorReason::kStoreFull};
   if (total > bytes_max_ || use.bytes > bytes_max_ - total) return no_room;
   const SteadyTime now = clock_.now();
   while (true) {
@@ -495,7 +502,8 @@ Status SegmentStore::make_room(const wire::SessionId& session, const std::string
     if (!bytes_fit) return no_room;
     return Error{ErrorCode::kOverloaded,
                  fmt::format("the limit of {} concurrent uploads is reached: finish them or try again later",
-                             own_fit ? partials_.size() : own)};
+                             own_fit ? partials_.size() : own),
+                 ErrorReason::kUploadsBusy};
   }
 }
 
@@ -515,7 +523,8 @@ Result<std::shared_ptr<SegmentStore::Partial>> SegmentStore::begin(const wire::S
   // Somebody may have deleted the folder.
   if (!partial->file && errno == ENOENT && make_folders(folder_)) partial->file = create(partial->path);
   if (!partial->file)
-    return Error{ErrorCode::kOverloaded, fmt::format("cannot write to the segment folder: {}", std::strerror(errno))};
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot write to the segment folder: {}", std::strerror(errno)),
+                 ErrorReason::kStoreFull};
   partials_.push_back(partial);
   return partial;
 }
@@ -719,7 +728,8 @@ Result<SegmentStore::Upload> SegmentStore::finish(const std::shared_ptr<Partial>
     if (renamed != 0 && errno == ENOENT) {
       again = true;  // the folder was deleted meanwhile
     } else if (renamed != 0) {
-      stored = Error{ErrorCode::kOverloaded, fmt::format("cannot rename the finished segment: {}", std::strerror(errno))};
+      stored = Error{ErrorCode::kOverloaded, fmt::format("cannot rename the finished segment: {}", std::strerror(errno)),
+                     ErrorReason::kStoreFull};
     } else {
       lists_.rename(partial->path, name);
       stored = sync_folder(folder_);
@@ -748,7 +758,7 @@ Status SegmentStore::add_public(const Sha256& hash, std::uint64_t total, const s
     partial->is_fetch = true;
     partial->touched = clock_.now();
   }
-  const Error displaced{ErrorCode::kOverloaded, "an upload needed the room of the fetched file"};
+  const Error displaced{ErrorCode::kOverloaded, "an upload needed the room of the fetched file", ErrorReason::kStoreFull};
   const Status produced = produce([&](std::string_view bytes) -> Status {
     const std::lock_guard own(partial->mutex);
     if (partial->dropped) return displaced;

@@ -187,9 +187,8 @@ Result<std::shared_ptr<void>> LoadedSegments::make_room(std::unique_lock<std::mu
   if (bytes > most)
     return Error{
         ErrorCode::kOverloaded,
-        fmt::format(
-            "the segment needs {}, but the limit for all segments is {}; raise `memory` or place fewer blocks here",
-            format_bytes(bytes), format_bytes(most))};
+        fmt::format("the segment needs {}, but the limit for all segments is {}; raise `memory` or place fewer blocks here",
+                    format_bytes(bytes), format_bytes(most))};
   bool may_have_unused = true;
   while (true) {
     if (auto reserved = reserve(bytes)) return reserved;

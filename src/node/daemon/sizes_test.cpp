@@ -50,15 +50,6 @@ TEST_F(NodesTest, AsManyTensorsAsALanguageModelHas) {
   ASSERT_TRUE(expected);
   ASSERT_EQ(answer->outputs.size(), kLayers + 1U);
   for (std::size_t i = 0; i < expected->size(); ++i) EXPECT_TRUE(compare((*expected)[i], answer->outputs[i]).is_identical) << i;
-
-  const OldNode node(*transport_, wire::Hello().capabilities & ~std::uint64_t{wire::kCapManyTensors});
-  const Cluster cluster = node.in_place_of_the_first(cluster_);
-  ClusterClient with_old(*transport_, cluster);
-  const auto refused = with_old.deploy(loaded->model, loaded->chain, plan, CancelToken(), {});
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_NE(refused.error().message.find("'old' is too old for more than 64 tensors"), std::string::npos)
-      << refused.error().message;
 }
 
 class SmallNodes : public NodesTest {

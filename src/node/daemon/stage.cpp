@@ -221,8 +221,8 @@ Status Stage::run_in_turn(ComputeSlot& slot, bool is_exclusive, Claim& claim, Wo
     if (ran || (has_timed_out && ended - started > times.estimate().typical))
       times.add(ended - started);
     else if (has_timed_out)
-      ran = Error{ErrorCode::kDeadlineExceeded,
-                  "the run had too little time left, and would not finish before its timeout", ErrorReason::kShed};
+      ran = Error{ErrorCode::kDeadlineExceeded, "the run had too little time left, and would not finish before its timeout",
+                  ErrorReason::kShed};
     turn->end(ended, ran.has_value());
     claim.has_run = true;
     claim.computed += ended - started;

@@ -95,7 +95,6 @@ class Stage {
   // The largest ending that an answer to its call may have.
   std::uint8_t early_answers() const { return program_.early_answers; }
   bool hears_caches() const { return program_.hears_caches; }
-  bool relays_ages() const { return program_.relays_ages; }
   bool keeps_answer() const { return program_.keeps_answer; }
   // Outputs that leave all the same.
   std::size_t sent_outputs() const { return program_.sent_outputs; }

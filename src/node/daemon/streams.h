@@ -12,15 +12,17 @@
 #include <string>
 #include <vector>
 
-#include "core/base/result.h"
+#include "core/base/error_reason.h"
 #include "net/wire/stream_messages.h"
 
 namespace tideline {
 
 // The answer to a question for one of its cameras.
 inline Error reads_no_cameras(const std::string& camera) {
-  return {ErrorCode::kUnsupported, "it reads no cameras: name '" + camera +
-                                       "' in a file on that node and start it there with `tideline node --cameras FILE`"};
+  return {
+      ErrorCode::kUnsupported,
+      "it reads no cameras: name '" + camera + "' in a file on that node and start it there with `tideline node --cameras FILE`",
+      ErrorReason::kMissingFeature};
 }
 
 class NodeStreams {

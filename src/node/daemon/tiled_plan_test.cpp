@@ -149,17 +149,6 @@ TEST_F(KeptInputs, OnlyTensorsThatTheSegmentReadsAndThatMayBeEmpty) {
   EXPECT_THAT(installed.error().message, HasSubstr("it does not read 'more'"));
 }
 
-TEST_F(KeptInputs, AnOldNodeIsNamed) {
-  const OldNode old(*transport_, wire::Hello().capabilities & ~std::uint64_t{wire::kCapRecalls});
-  const Cluster cluster = old.in_place_of_the_first(cluster_);
-  ClusterClient client(*transport_, cluster);
-  cluster_ = cluster;
-  const auto refused = deploy_on(client, second(), "old", {.inputs = 1});
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, ErrorCode::kUnsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("'old' is too old to retain tensors between requests; update it"));
-}
-
 // The parameter: strips, or tiles.
 class TiledPlan : public NodesTest, public testing::WithParamInterface<bool> {
  protected:

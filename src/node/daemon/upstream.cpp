@@ -25,15 +25,10 @@ class OutgoingCredit final : public Outgoing {
 
 }  // namespace
 
-Upstream::Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& channel, std::uint64_t capabilities)
+Upstream::Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& channel)
     : core_(core),
       caller_(std::move(caller)),
       channel_(channel),
-      flow_((capabilities & wire::kCapFlow) != 0),
-      knows_codecs_((capabilities & wire::kCapCodecs) != 0),
-      knows_hedges_((capabilities & wire::kCapHedges) != 0),
-      knows_load_((capabilities & wire::kCapLoad) != 0),
-      knows_denials_((capabilities & wire::kCapDenials) != 0),
       turns_max_(core.options.connection_turns()),
       credit_requests_(static_cast<std::uint32_t>(
           std::clamp<std::size_t>(2 * turns_max_, wire::kCreditRequests, limits::kNodeRequestsPerCallerMax))),
@@ -43,7 +38,7 @@ Upstream::Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& chan
 }
 
 void Upstream::open() {
-  if (flow_) outbox_.post(std::make_unique<OutgoingCredit>(*this, 0, wire::Credit{credit_requests_, wire::kCreditBytes}));
+  outbox_.post(std::make_unique<OutgoingCredit>(*this, 0, wire::Credit{credit_requests_, wire::kCreditBytes}));
 }
 
 Result<CancelToken> Upstream::begin(std::uint64_t id, std::uint64_t bytes, SteadyTime deadline) {
@@ -51,7 +46,7 @@ Result<CancelToken> Upstream::begin(std::uint64_t id, std::uint64_t bytes, Stead
   std::vector<Due> due;
   {
     const MutexLock lock(mutex_);
-    if (flow_ && !out_.empty() && (out_.size() >= credit_requests_ || bytes > wire::kCreditBytes - out_bytes_))
+    if (!out_.empty() && (out_.size() >= credit_requests_ || bytes > wire::kCreditBytes - out_bytes_))
       return Error{ErrorCode::kOverloaded,
                    fmt::format("{} requests of {} are already in flight, which uses all flow-control credit", out_.size(),
                                format_bytes(out_bytes_))};
@@ -61,7 +56,6 @@ Result<CancelToken> Upstream::begin(std::uint64_t id, std::uint64_t bytes, Stead
     const std::uint64_t room = std::min(bytes, wire::kCreditBytes);
     out_.push_back({id, room, false});
     out_bytes_ += room;
-    ++in_queue_;
     ++unanswered_;
     ++under_way_;
     due = due_credits();
@@ -76,7 +70,6 @@ void Upstream::end(std::uint64_t id) {
     const MutexLock lock(mutex_);
     --under_way_;
     if (const auto found = find_out(id); found != out_.end()) {
-      if (!found->left) --in_queue_;
       out_bytes_ -= found->bytes;
       out_.erase(found);
     }
@@ -150,10 +143,8 @@ void Upstream::passed_on(std::uint64_t id) {
     const MutexLock lock(mutex_);
     const auto found = find_out(id);
     if (found == out_.end() || found->left) return;
-    --in_queue_;
     found->left = true;
     due = due_credits();
-    changed_.notify_all();
   }
   send_credits(due);
 }
@@ -161,7 +152,7 @@ void Upstream::passed_on(std::uint64_t id) {
 std::vector<Upstream::Due> Upstream::due_credits() {
   std::vector<Due> due;
   // One request at a time needs none: its answer gives the credit back.
-  if (!flow_ || (out_.size() < credit_requests_ / 2 && out_bytes_ < wire::kCreditBytes / 2)) return due;
+  if (out_.size() < credit_requests_ / 2 && out_bytes_ < wire::kCreditBytes / 2) return due;
   std::erase_if(out_, [&](const Out& request) TIDELINE_REQUIRES(mutex_) {
     if (request.left) {
       due.push_back({request.id, request.bytes});
@@ -174,12 +165,6 @@ std::vector<Upstream::Due> Upstream::due_credits() {
 
 void Upstream::send_credits(const std::vector<Due>& due) {
   for (const Due& credit : due) outbox_.post(std::make_unique<OutgoingCredit>(*this, credit.id, wire::Credit{1, credit.bytes}));
-}
-
-void Upstream::wait_for_room() {
-  if (flow_) return;
-  MutexLock lock(mutex_);
-  while (!closed_ && in_queue_ >= credit_requests_) changed_.wait(lock);
 }
 
 bool Upstream::busy() const {

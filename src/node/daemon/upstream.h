@@ -21,19 +21,14 @@ struct NodeCore;
 
 class Upstream {
  public:
-  // `capabilities`: what both ends know. The core must outlive it, the channel close().
-  Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& channel, std::uint64_t capabilities);
+  // The core must outlive it, the channel close().
+  Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& channel);
   Upstream(const Upstream&) = delete;
   Upstream& operator=(const Upstream&) = delete;
 
   NodeCore& core() { return core_; }
   Caller& caller() { return *caller_; }
   Outbox& outbox() { return outbox_; }
-  // Whether the peer can read what codecs took, in a RESULT.
-  bool knows_codecs() const { return knows_codecs_; }
-  bool knows_hedges() const { return knows_hedges_; }
-  bool knows_load() const { return knows_load_; }
-  bool knows_denials() const { return knows_denials_; }
 
   // The first CREDIT. Once.
   void open();
@@ -45,8 +40,6 @@ class Upstream {
   void answered();
   // The request's tensors have left for the next node: they take no room here any more.
   void passed_on(std::uint64_t id);
-  // Until a peer that knows no credits may send one more: at once, unless its queue is full.
-  void wait_for_room();
 
   // Until when a message of so many bytes to the peer may take. A peer that lives may be too busy to read for as long as it waits
   // for any of its requests; one that has died ends the connection.
@@ -103,11 +96,6 @@ class Upstream {
   NodeCore& core_;
   const std::shared_ptr<Caller> caller_;
   Channel& channel_;
-  const bool flow_;  // the peer keeps to credits and understands CREDIT
-  const bool knows_codecs_;
-  const bool knows_hedges_;
-  const bool knows_load_;
-  const bool knows_denials_;
   const std::size_t turns_max_;
   const std::uint32_t credit_requests_;
   Outbox outbox_;
@@ -122,7 +110,6 @@ class Upstream {
   Condition queued_;
   std::vector<Out> out_ TIDELINE_GUARDED_BY(mutex_);  // what counts against the peer's credit; few
   std::uint64_t out_bytes_ TIDELINE_GUARDED_BY(mutex_) = 0;
-  std::size_t in_queue_ TIDELINE_GUARDED_BY(mutex_) = 0;  // of out_, not left
   std::size_t unanswered_ TIDELINE_GUARDED_BY(mutex_) = 0;
   std::size_t under_way_ TIDELINE_GUARDED_BY(mutex_) = 0;  // from begin() to end()
   struct Waiting {

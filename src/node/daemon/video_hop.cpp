@@ -83,13 +83,13 @@ std::uint64_t VideoHop::next_packet(std::uint64_t connection) {
   return packets_;
 }
 
-Result<std::uint64_t> VideoHop::encode(TensorSet& tensors, const Receiver& receiver, std::uint8_t quantiser) {
-  auto packet = code_out_ ? encode_code(tensors, *code_out_, receiver) : encode_image(tensors, receiver.connection, quantiser);
+Result<std::uint64_t> VideoHop::encode(TensorSet& tensors, std::uint64_t connection, std::uint8_t quantiser) {
+  auto packet = code_out_ ? encode_code(tensors, *code_out_, connection) : encode_image(tensors, connection, quantiser);
   if (packet) recent_bytes_ = tensors.total_bytes();
   return packet;
 }
 
-Result<std::uint64_t> VideoHop::encode_code(TensorSet& tensors, std::size_t at, const Receiver& receiver) {
+Result<std::uint64_t> VideoHop::encode_code(TensorSet& tensors, std::size_t at, std::uint64_t connection) {
   if (at >= tensors.size() || tensors.about[at].encoding != wire::Encoding::kCoded) return std::uint64_t{0};
   const TensorSpec& spec = tensors.about[at].spec;
   const MutexLock lock(encoder_mutex_);
@@ -100,8 +100,8 @@ Result<std::uint64_t> VideoHop::encode_code(TensorSet& tensors, std::size_t at, 
   if (code.spec != spec) return Error{ErrorCode::kInvalidArgument, "a code does not have its announced type and shape"};
   std::uint64_t number = 0;
   std::optional<std::string> packet;
-  if (receiver.takes_code_streams && is_streamable_code(spec.dtype, spec.shape)) {
-    number = next_packet(receiver.connection);
+  if (is_streamable_code(spec.dtype, spec.shape)) {
+    number = next_packet(connection);
     packet = code_encoder_.encode(spec.shape, code.data.span());
   }
   TIDELINE_TRY(Buffer sent, packet ? Result<Buffer>(Buffer::copy_of(std::as_bytes(std::span(*packet))))

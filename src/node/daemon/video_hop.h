@@ -26,13 +26,9 @@ class VideoHop {
   // The stage then leaves the packing of its outputs to encode().
   bool sends_codes() const { return code_out_.has_value(); }
 
-  struct Receiver {
-    std::uint64_t connection = 0;  // another one than last time gets a key frame
-    bool takes_code_streams = false;
-  };
   // Replaces the code or the first image by a packet. Returns the packet's number, from 1; 0 if there is no packet. `quantiser`:
-  // as in wire::Run. REQUIRES: encodes().
-  Result<std::uint64_t> encode(TensorSet& tensors, const Receiver& receiver, std::uint8_t quantiser);
+  // as in wire::Run. Another `connection` than last time gets a key frame. REQUIRES: encodes().
+  Result<std::uint64_t> encode(TensorSet& tensors, std::uint64_t connection, std::uint8_t quantiser);
   // The receiver may have missed that packet. The next one is a key frame, unless one has followed it already.
   void report_loss(std::uint64_t packet);
   // Of the last request that left.
@@ -45,7 +41,7 @@ class VideoHop {
   // Returns the number of the next packet, and restarts the encoders if that has to be a key frame.
   std::uint64_t next_packet(std::uint64_t connection) TIDELINE_REQUIRES(encoder_mutex_);
   Result<std::uint64_t> encode_image(TensorSet& tensors, std::uint64_t connection, std::uint8_t quantiser);
-  Result<std::uint64_t> encode_code(TensorSet& tensors, std::size_t at, const Receiver& receiver);
+  Result<std::uint64_t> encode_code(TensorSet& tensors, std::size_t at, std::uint64_t connection);
   Status decode_image(TensorSet& tensors);
   Status decode_code(TensorSet& tensors);
 

@@ -6,8 +6,8 @@
 
 #include <gmock/gmock.h>
 
-#include "core/base/refusals.h"
 #include "core/base/mutex.h"
+#include "core/base/refusals.h"
 #include "core/codec/video.h"
 #include "node/daemon/faults_fixture.h"
 #include "runtime/camera/scaled_video.h"
@@ -41,7 +41,7 @@ class VideoStream : public FaultsTest {
   }
   // Returns when the node has it.
   void cancel(std::uint64_t id) {
-    ASSERT_TRUE(control_->send(id, wire::Cancel{}));
+    ASSERT_TRUE(control_->cancel(id));
     ASSERT_TRUE(control_->ask<wire::NodeStatus>(100, wire::GetStatus{}));
   }
   ErrorCode next_error() { return data_->receive<wire::RunResult>().error().code; }

@@ -19,7 +19,7 @@ constexpr double kStarvedUse = 0.7;
 
 bool is_protected(const Job& job) { return !job.may_drop && tier_of(job.standing) == 0 && job.task_use < kProtectedUse; }
 
-// A hedge of an older caller names no fleet, so its rank counts against all.
+// The rank of a hedge that names no fleet counts against all.
 bool shares_priorities(const Job& a, const Job& b) {
   return a.tenant == b.tenant || (a.standing == Standing::kSpare && (a.tenant == 0 || b.tenant == 0));
 }
@@ -191,7 +191,7 @@ bool preempts(const Job& waiting, const Job& running, Nanos elapsed, SteadyTime 
   if (running.standing != Standing::kGuaranteed || waiting.standing != Standing::kReserved ||
       waiting.tenant_use >= running.tenant_use)
     return false;
-  // An older caller does not say how long its reserved request can wait.
+  // A reserved request without a deadline does not say how long it can wait.
   if (waiting.tenant != 0 && waiting.deadline == SteadyTime::max()) return true;
   return now + std::max(running.run.typical, elapsed) + waiting.run.typical > std::min(waiting.deadline, waiting.timeout);
 }

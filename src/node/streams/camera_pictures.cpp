@@ -66,8 +66,7 @@ class CameraPictures::Watch {
       return newest_;
     }
     const std::string why = trouble_.empty() ? "" : ": " + trouble_;
-    if (!newest_)
-      return Error{ErrorCode::kOverloaded, fmt::format("camera '{}' has not delivered a frame yet{}", name_, why)};
+    if (!newest_) return Error{ErrorCode::kOverloaded, fmt::format("camera '{}' has not delivered a frame yet{}", name_, why)};
     return Error{ErrorCode::kOverloaded, fmt::format("the newest frame of camera '{}' is {:.1f} s old{}", name_,
                                                      std::chrono::duration<double>(Clock::now() - arrived_).count(), why)};
   }

@@ -605,7 +605,7 @@ void CameraStream::store(Completion& done) {
   }
   if (!result) {
     kept.answer.failed = 1;
-    kept.answer.why = wire::to_message(result.error(), "");
+    kept.answer.why = result.error();
   }
   {
     const std::lock_guard lock(mutex_);

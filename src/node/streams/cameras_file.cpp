@@ -71,9 +71,9 @@ Result<NodeSource> find_source(const NamedCameras& sources, const std::string& n
   if (found == sources.end()) {
     std::vector<std::string_view> names;
     for (const auto& [known, source] : sources) names.push_back(known);
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("that node's cameras file (`tideline node --cameras`) has no camera '{}'{}", name,
-                             instead_of(name, names))};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format("that node's cameras file (`tideline node --cameras`) has no camera '{}'{}", name, instead_of(name, names))};
   }
   const NodeSource& source = found->second;
   if (source.readings.has_value() == (wanted == Content::kReadings) &&

@@ -8,6 +8,7 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/sqlite/database.h"
+#include "net/wire/stored_messages.h"
 
 namespace tideline::streams {
 namespace {
@@ -49,23 +50,15 @@ void bind_blob(SQLite::Statement& statement, int index, std::span<const std::byt
   statement.bindNoCopy(index, bytes.empty() ? "" : static_cast<const void*>(bytes.data()), static_cast<int>(bytes.size()));
 }
 
-// A row's head is a STREAM_NEWS message with that one result, which earlier releases read too. They leave the stream's `run` and
-// `damaged` at 0; here these hold the result's run and this checksum, since SQLite does not notice damage inside a value.
+// SQLite does not notice damage inside a value.
 std::uint64_t checksum_of(std::string_view payload) { return std::uint64_t{1} << 32U | wire::crc32c(bytes_in(payload)); }
 
-struct Head {
-  wire::StreamAnswer answer;
-  std::uint64_t run = 0;
-  std::uint64_t checksum = 0;
-};
-
 // Of a row that begins with key and head.
-std::optional<Head> head_in(const SQLite::Statement& row, const StreamRecord& stream, std::size_t payload_bytes) {
-  auto news = wire::decode<wire::StreamNews>(bytes_in(row.getColumn(1).getString()), payload_bytes);
-  if (!news || news->streams.size() != 1 || news->streams[0].answers.size() != 1) return std::nullopt;
-  wire::StreamNews::Stream& only = news->streams[0];
-  if (only.answers[0].number != number_in(row.getColumn(0))) return std::nullopt;
-  return Head{std::move(only.answers[0]), only.run != 0 ? only.run : stream.first_run, only.damaged};
+std::optional<wire::StoredResult> head_in(const SQLite::Statement& row, const StreamRecord& stream, std::size_t payload_bytes) {
+  auto head = wire::decode_stored(bytes_in(row.getColumn(1).getString()), payload_bytes);
+  if (!head || head->answer.number != number_in(row.getColumn(0))) return std::nullopt;
+  if (head->run == 0) head->run = stream.first_run;
+  return std::move(*head);
 }
 
 // Of a row with key, head and payload.
@@ -115,9 +108,8 @@ void write_owner(SQLite::Database& db, const Sha256& id, const std::string& owne
 
 void insert_result(SQLite::Statement& insert, const StreamRecord& stream, const KeptAnswer& kept) {
   std::vector<std::byte> head;
-  const wire::StreamNews alone{.streams = {{.run = kept.run, .damaged = checksum_of(kept.payload), .answers = {kept.answer}}}};
   // A head that cannot be encoded is stored empty, and is then counted like a damaged one.
-  if (!wire::encode(alone, head)) head.clear();
+  if (!wire::encode_stored({kept.answer, kept.run, checksum_of(kept.payload)}, head)) head.clear();
   insert.reset();
   insert.bind(1, key_of(stream, kept.answer.number));
   bind_blob(insert, 2, head);

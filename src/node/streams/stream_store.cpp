@@ -182,7 +182,7 @@ void StreamStore::adopt(StreamRecord record) {
   shelf->silent = record.silent;
   shelf->record = std::move(record);
   shelf->record.lost = std::max(shelf->record.lost, read_loss_mark(path_, shelf->record.id));
-  // An earlier release does not update the stored count of results.
+  // In old files the stored count of results may be stale.
   shelf->is_changed = true;
   if (const Shelf* const slot = find(shelf->record.id)) {
     // The stream was started while the file could not be opened: its results follow those of the file, in a new run.
@@ -268,9 +268,8 @@ Status StreamStore::check_quota(const Stream& stream) const {
   for (const auto& [id, shelf] : shelves_)
     if (shelf->record.owner == stream.owner && id != stream.request.id) bytes += shelf->definition_bytes();
   if (bytes <= *quota_) return {};
-  return Error{ErrorCode::kOverloaded,
-               fmt::format("the streams of '{}' need {}, and it may store {} (--identity-results-bytes)", stream.owner,
-                           format_bytes(bytes), format_bytes(*quota_))};
+  return Error{ErrorCode::kOverloaded, fmt::format("the streams of '{}' need {}, and it may store {} (--identity-results-bytes)",
+                                                   stream.owner, format_bytes(bytes), format_bytes(*quota_))};
 }
 
 StreamStore::Access StreamStore::access(const Sha256& id, const std::string& caller) {

@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
+#include "core/base/error_reason.h"
 #include "core/platform/full_disk.h"
 #include "core/platform/temp_folder.h"
 #include "core/sqlite/database.h"
@@ -44,7 +45,7 @@ class StreamStoreTest : public testing::Test {
   }
   void fail() {
     wire::StreamAnswer answer{.dropped = 1, .failed = 1};
-    answer.why = {ErrorCode::kDisconnected, "cloud", "gone"};
+    answer.why = with_fix({ErrorCode::kOverloaded, "gone", ErrorReason::kDraining, "cloud"}, "wait");
     store_->add(request_.id, answer, "");
   }
   void pass(std::chrono::seconds time) {

@@ -11,8 +11,8 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "net/metrics/names.h"
+#include "net/wire/stored_messages.h"
 #include "net/wire/stream_cursor.h"
-#include "net/wire/stream_list.h"
 
 namespace tideline::streams {
 namespace {
@@ -34,25 +34,22 @@ constexpr std::size_t kAnswersAtOnce = 64;
 // With these the troubles of all streams leave room for answers in one message, and cameras for the rest of a status.
 constexpr std::size_t kTroubleBytesMax = 120;
 constexpr std::size_t kAwayToldMax = 64;
+constexpr std::size_t kStreamMetaBytesMax = 64 + kTroubleBytesMax;
 // A name, a kind, three counters and two errors.
 constexpr std::size_t kSinkMetaBytesMax = 104 + 2 * wire::StreamNews::Sink::kErrorBytesMax;
-static_assert(1024 + limits::kNodeConnectionsMax * (64 + kTroubleBytesMax) + limits::kAnswerSinksMax * kSinkMetaBytesMax <
+static_assert(1024 + limits::kNodeConnectionsMax * kStreamMetaBytesMax + limits::kAnswerSinksMax * kSinkMetaBytesMax <
               limits::kFrameMetaBytesMax);
 
 // At most what the answer takes of a message's meta.
 std::size_t meta_bytes_of(const wire::StreamAnswer& answer) {
-  std::size_t bytes = 64 + answer.why.message.size() + answer.why.node.size() + 4 + answer.variant.size();
-  for (const auto& absent : answer.absent) bytes += 16 + absent.node.size() + absent.message.size();
-  bytes += 8 * (answer.caches.size() + answer.gates.size());
-  for (const auto& stage : answer.stages) bytes += 25 + stage.node.size();
-  for (const auto& tensor : answer.tensors) bytes += 16 + 8 * tensor.shape.size();
-  return bytes;
+  // The stored head has the same fields, and more.
+  std::vector<std::byte> head;
+  return wire::encode_stored({answer}, head) ? head.size() : 0;
 }
 
 Error owned_by_another(const std::string& caller) {
   return {ErrorCode::kPermissionDenied,
-          fmt::format("the stream belongs to another identity than '{}'; use the certificate name that started it",
-                      caller)};
+          fmt::format("the stream belongs to another identity than '{}'; use the certificate name that started it", caller)};
 }
 
 }  // namespace
@@ -141,8 +138,7 @@ Status Streams::start(const wire::StartStream& stream, std::span<const std::byte
     const auto found = streams_.find(stream.id);
     is_new = found == streams_.end();
     if (is_new && streams_.size() >= limits::kNodeConnectionsMax)
-      return Error{ErrorCode::kOverloaded,
-                   fmt::format("one node reads at most {} cameras", limits::kNodeConnectionsMax)};
+      return Error{ErrorCode::kOverloaded, fmt::format("one node reads at most {} cameras", limits::kNodeConnectionsMax)};
     // One that rested goes on resting if it cannot begin.
     had_answers = store_->figures(stream.id).run != 0;
     // Its numbers are the store's, which has to know it first.
@@ -191,11 +187,12 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
   Reading reading;
   reading.news.streams.resize(count);
   std::vector<std::vector<std::string>> payloads(count);
-  std::size_t meta_left = limits::kFrameMetaBytesMax - 1024 - count * (64 + kTroubleBytesMax);
+  std::size_t meta_left = limits::kFrameMetaBytesMax - 1024 - count * kStreamMetaBytesMax;
   if (wanted.wants_sinks) reading.news.sinks = sinks_->statuses();
   meta_left -= reading.news.sinks.size() * kSinkMetaBytesMax;
   std::size_t counts_left = meta_left / 4;
   meta_left -= counts_left;
+  const std::size_t meta_max = meta_left;
   Bytes left = limits::kPingPayloadBytesMax;
   bool is_full = false;
   std::vector<bool> is_granted(count);
@@ -225,25 +222,28 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
       told.has_ended = state.camera.has_ended;
       told.pictures = state.camera.frames;
       told.damaged = state.camera.bad;
-      if (wanted.wants_loads) told.load = state.camera.load;
+      told.load = state.camera.load;
       // Results come first; the counts of the other streams have their turn in later replies.
       if (state.counts.size() <= counts_left) told.counts = state.counts;
       counts_left -= told.counts.size();
       told.lacks_plan = state.lacks_plan;
-      // Callers without terms cannot decode these.
-      told.is_on_fallback = wanted.claim && state.is_on_fallback;
-      told.lacks_fallback = wanted.claim && state.lacks_fallback;
+      told.is_on_fallback = state.is_on_fallback;
+      told.lacks_fallback = state.lacks_fallback;
       told.trouble = printable(state.camera.trouble, kTroubleBytesMax);
     }
     // Also when there is no room for more: it has been heard of.
     for (const auto& kept : store_->after(wanted.streams[i], kAnswersAtOnce, left)) {
       told.run = kept->run;
-      const std::size_t meta = meta_bytes_of(kept->answer);
+      wire::StreamAnswer answer = kept->answer;
+      // Among very many streams, a long error would never fit.
+      if (Error& why = answer.why; answer.failed > 0 && meta_bytes_of(answer) > meta_max)
+        why = {why.code, printable(why.message, kTroubleBytesMax), why.reason, why.node};
+      const std::size_t meta = meta_bytes_of(answer);
       is_full = is_full || kept->payload.size() > left || meta > meta_left;
       if (is_full) break;
       left -= kept->payload.size();
       meta_left -= meta;
-      told.answers.push_back(kept->answer);
+      told.answers.push_back(std::move(answer));
       payloads[i].push_back(kept->payload);
     }
     // Reading may have found damage.
@@ -257,7 +257,7 @@ Streams::Reading Streams::read_now(const wire::ReadStreams& wanted, std::size_t 
 
 Streams::Reading Streams::list(const wire::ReadStreams& wanted, const std::string& caller) const {
   Reading reading;
-  auto stored = store_->streams(wanted.wants_list);
+  auto stored = store_->streams(true);
   if (!stored) return reading;
   if (!caller.empty())
     std::erase_if(*stored, [&](const auto& stream) { return !stream.owner.empty() && stream.owner != caller; });
@@ -276,10 +276,6 @@ Streams::Reading Streams::list(const wire::ReadStreams& wanted, const std::strin
                               .camera = request.camera,
                               .is_paused = running == streams_.end(),
                               .is_on_fallback = running != streams_.end() && running->second->state().is_on_fallback};
-    if (!wanted.wants_list) {
-      wire::add_listed(reading.news, listed);
-      continue;
-    }
     const auto is_this = [&](const wire::ReadStreams::Wanted& one) { return one.id == request.id; };
     if (request.description_bytes <= left && std::any_of(wanted.streams.begin(), wanted.streams.end(), is_this)) {
       listed.description_bytes = request.description_bytes;
@@ -293,7 +289,7 @@ Streams::Reading Streams::list(const wire::ReadStreams& wanted, const std::strin
 }
 
 Streams::Reading Streams::read(const wire::ReadStreams& wanted, const std::function<bool()>& is_over, const std::string& caller) {
-  if (wanted.wants_list || wanted == wire::list_request(false)) return list(wanted, caller);
+  if (wanted.wants_list) return list(wanted, caller);
   const SteadyTime until = deadline_in(std::min<Nanos>(std::chrono::milliseconds(wanted.patience_ms), kPatienceMax));
   while (true) {
     std::uint64_t seen = 0;

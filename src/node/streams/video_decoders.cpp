@@ -1,5 +1,6 @@
 #include "node/streams/video_decoders.h"
 
+#include "core/base/error_reason.h"
 #include "core/codec/video.h"
 #include "runtime/camera/video_decoder.h"
 #include "runtime/camera/video_piece.h"
@@ -33,7 +34,8 @@ class OneConnection final : public ConnectionVideo {
 Status VideoDecoders::check(const Codec& codec) {
   if (codec == kOwnCamera) {
     if (cameras_ != nullptr) return {};
-    return Error{ErrorCode::kUnsupported, "this node reads no cameras: start it with --cameras FILE"};
+    return Error{ErrorCode::kUnsupported, "this node reads no cameras: start it with --cameras FILE",
+                 ErrorReason::kMissingFeature};
   }
   const std::lock_guard lock(mutex_);
   if (!checked_) checked_ = camera::VideoDecoder::check();

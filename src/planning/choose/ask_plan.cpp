@@ -53,8 +53,7 @@ Result<Cluster> cluster_of_query(const PlanQuery& query) {
 }
 
 Result<PlanReply> ask_plan_of_files(const PlanQuery& query, const Control& control) {
-  if (query.table.empty() == query.cluster.empty())
-    return Error{ErrorCode::kInvalidArgument, "give either a table or a cluster"};
+  if (query.table.empty() == query.cluster.empty()) return Error{ErrorCode::kInvalidArgument, "give either a table or a cluster"};
   if (query.cluster.empty() && !query.source.empty()) return Error{ErrorCode::kInvalidArgument, "source needs a cluster"};
   TIDELINE_TRY(const PlanAnswer answer, answer_of(query, control));
   return plan_reply_of(answer);

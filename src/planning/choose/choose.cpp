@@ -251,9 +251,9 @@ Result<PlanResult> keep_up(const PlanRequest& request, PlanResult fastest, doubl
     result = run_planner(of_stream, "auto");
   }
   if (!result || !(result->values.period_ms < fastest.values.period_ms)) return fastest;
-  inputs.notes.push_back(fmt::format("planned for {:g} frames per second: this plan handles {:.3g}, the lowest-latency plan {:.3g}{}",
-                                     rate_per_s, 1e3 / result->values.period_ms, 1e3 / fastest.values.period_ms,
-                                     is_too_much ? "; no plan reaches that rate" : ""));
+  inputs.notes.push_back(fmt::format(
+      "planned for {:g} frames per second: this plan handles {:.3g}, the lowest-latency plan {:.3g}{}", rate_per_s,
+      1e3 / result->values.period_ms, 1e3 / fastest.values.period_ms, is_too_much ? "; no plan reaches that rate" : ""));
   inputs.cut_notes.push_back(inputs.notes.back());
   return result;
 }

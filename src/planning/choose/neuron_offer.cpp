@@ -429,8 +429,7 @@ Result<TileOffer> offer_neurons(const CostInput& cost, const TileConstraints& co
     offer = NeuronSearch(cost, narrowed, std::ref(sizer)).run();
   }
   if (!offer)
-    return Error{ErrorCode::kInfeasible,
-                 "the nodes have too little memory for the divided layers, or the source for the rest"};
+    return Error{ErrorCode::kInfeasible, "the nodes have too little memory for the divided layers, or the source for the rest"};
   TIDELINE_CHECK_OK(sizer.status(offer->neurons->blocks));
   return std::move(*offer);
 }

@@ -247,8 +247,7 @@ Result<TileOffer> offer_tiles(const CostInput& cost, TileConstraints constraints
     constraints.reuse = false;
   }
   TIDELINE_CHECK_OK(check_division(loaded, constraints));
-  return Error{ErrorCode::kInfeasible,
-               "the nodes have too little memory for the divided blocks, or the source for the rest"};
+  return Error{ErrorCode::kInfeasible, "the nodes have too little memory for the divided blocks, or the source for the rest"};
 }
 
 Plan plan_of(const TileOffer& offer, const CostInput& cost) {

@@ -181,8 +181,8 @@ Status check_alone(const Fleet& fleet, const FleetProfiles& profiles, const Flee
   for (const std::uint32_t blocks : task.allowed_cuts)
     if (blocks > count && blocks != kAllBlocks)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("task '{}' has {} among its `allowed_cuts`, but model '{}' has {} blocks", task.name,
-                               blocks, fleet.models[task.model].name, count)};
+                   fmt::format("task '{}' has {} among its `allowed_cuts`, but model '{}' has {} blocks", task.name, blocks,
+                               fleet.models[task.model].name, count)};
   Status cut;
   double limit_hz = 0;
   const auto with_rate = [&]() -> Status {

@@ -207,8 +207,8 @@ Result<SiteInstance> site_without_tiles(Fleet fleet, const FleetProfiles& profil
   for (FleetTask& task : fleet.tasks) {
     if (!task.may_cut())
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("task '{}': {} `model: queueing` and a policy other than all-edge and all-cloud",
-                               task.name, task.parties ? "`private` requires" : "tiles require")};
+                   fmt::format("task '{}': {} `model: queueing` and a policy other than all-edge and all-cloud", task.name,
+                               task.parties ? "`private` requires" : "tiles require")};
     if (task.min_accuracy)
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("task '{}': `{}` requires `model: queueing` and a policy other than all-edge "
@@ -243,11 +243,9 @@ Result<std::optional<FleetPlan>> plan_as(const Fleet& fleet, const FleetProfiles
 }
 
 Result<FleetPlan> plan_fleet(const Fleet& fleet, const FleetProfiles& profiles, const FleetPlanOptions& options) {
-  if (const Status known = check_policy(options.policy); !known)
-    return known.error();
+  if (const Status known = check_policy(options.policy); !known) return known.error();
   if (options.model != FleetModelKind::kPaper && options.policy.starts_with("fixed"))
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("policy '{}' requires `model: paper` (--model paper)", options.policy)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("policy '{}' requires `model: paper` (--model paper)", options.policy)};
   if (const std::string conflict = budget_conflict(fleet, options.policy, options.model); !conflict.empty())
     return Error{ErrorCode::kInvalidArgument, conflict};
   const SitePolicies policies(fleet, options);

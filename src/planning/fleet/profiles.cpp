@@ -42,9 +42,8 @@ Status check_profiles(const Fleet& fleet, const FleetProfiles& profiles, const F
   for (std::size_t i = 0; i < task.sources.size(); ++i) {
     const std::vector<SitePath> paths = paths_of(fleet, task, i);
     if (paths.empty())
-      return Error{ErrorCode::kInfeasible,
-                   fmt::format("task '{}' has no working link from '{}' to a node that can run it", task.name,
-                               fleet.cluster.nodes[task.sources[i].node].name)};
+      return Error{ErrorCode::kInfeasible, fmt::format("task '{}' has no working link from '{}' to a node that can run it",
+                                                       task.name, fleet.cluster.nodes[task.sources[i].node].name)};
     // The first path must be measured and the others are optional. After a failure, any measured one will do.
     if (!fleet.down.empty() && !measured_paths_of(fleet, profiles, task, i).empty()) continue;
     const SitePath& way = paths.front();

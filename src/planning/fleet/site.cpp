@@ -52,11 +52,10 @@ class SiteBuilder {
   Result<Placed> place(const FleetTask& task) {
     Placed placed{.task = &task, .profile = nullptr, .ways = {}};
     const auto unsupported = [&](std::string_view why) {
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("task '{}': {}; this site requires `model: queueing` and `policy: price`, since scheduling "
-                      "instances have one fixed path through a gateway to a cloud",
-                      task.name, why)};
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("task '{}': {}; this site requires `model: queueing` and `policy: price`, since scheduling "
+                               "instances have one fixed path through a gateway to a cloud",
+                               task.name, why)};
     };
     if (task.node) return unsupported("it is pinned with `node`");
     for (const FleetSource& source : task.sources) {
@@ -71,8 +70,8 @@ class SiteBuilder {
     placed.blocks = static_cast<std::uint32_t>(placed.profile->blocks.size());
     if (task.keep_on_source > placed.blocks)
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}",
-                               task.name, task.keep_on_source, fleet_.models[task.model].name, placed.blocks)};
+                   fmt::format("task '{}' keeps {} blocks at its source (keep_on_source), and model '{}' has {}", task.name,
+                               task.keep_on_source, fleet_.models[task.model].name, placed.blocks)};
     return placed;
   }
 

@@ -41,8 +41,7 @@ Result<std::vector<KernelTime>> kernels_of(Session& session) {
 }  // namespace
 
 Status SegmentBench::check_cancelled() const {
-  if (cancel_ != nullptr && cancel_->cancelled())
-    return Error{ErrorCode::kCancelled, "interrupted; nothing was written"};
+  if (cancel_ != nullptr && cancel_->cancelled()) return Error{ErrorCode::kCancelled, "interrupted; nothing was written"};
   return {};
 }
 

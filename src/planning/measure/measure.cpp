@@ -471,9 +471,8 @@ Bytes activation_bytes(const Chain& chain) {
 }
 
 Error wrong_chain() {
-  return Error{
-      ErrorCode::kInvalidArgument,
-      "the profile was measured with different cuts, shapes or input section; measure again with: tideline profile"};
+  return Error{ErrorCode::kInvalidArgument,
+               "the profile was measured with different cuts, shapes or input section; measure again with: tideline profile"};
 }
 
 }  // namespace
@@ -485,11 +484,10 @@ Result<Profile> measure_profile(Engine& engine, const Model& model, const Chain&
     const ProfilePieces pieces = profile_pieces(model.graph(), chain, memory);
     for (const SegmentRange range : pieces.ranges)
       if (!can_measure(model.graph(), chain, range, memory))
-        return Error{
-            ErrorCode::kOverloaded,
-            fmt::format("block {} ('{}') cannot be measured within {}: raise --memory, or try a larger --cut-width",
-                        range.last, printable(chain.blocks[range.last].name), format_bytes(memory)),
-            ErrorReason::kMemoryLimit};
+        return Error{ErrorCode::kOverloaded,
+                     fmt::format("block {} ('{}') cannot be measured within {}: raise --memory, or try a larger --cut-width",
+                                 range.last, printable(chain.blocks[range.last].name), format_bytes(memory)),
+                     ErrorReason::kMemoryLimit};
     return measure_pieces(engine, model, chain, sample, pieces, options);
   }
   SegmentBench bench(engine, model, chain, options.cancel);

@@ -117,8 +117,7 @@ Result<std::vector<MemoryPoint>> measure_memory(const MemoryBenchOptions& option
   const std::size_t count = options.bytes_max / sizeof(std::uint64_t);
   // Written once here, so that every page is there.
   const std::unique_ptr<std::uint64_t[]> words(new (std::nothrow) std::uint64_t[count]());
-  if (!words)
-    return Error{ErrorCode::kOverloaded, "no " + format_bytes(options.bytes_max) + " of memory to measure it with"};
+  if (!words) return Error{ErrorCode::kOverloaded, "no " + format_bytes(options.bytes_max) + " of memory to measure it with"};
   std::vector<MemoryPoint> points;
   const double seconds = options.time.count() / 1000 / static_cast<double>(sizes.size());
   for (const Bytes bytes : sizes) {

@@ -68,8 +68,8 @@ Result<Plan> deliver_to(Plan plan, const Cluster& cluster, const ResultTo& resul
     if (!best || way.size() < best->size()) best = std::move(way);
   }
   if (!best)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("the result must go to '{}', but no link leads there from '{}'",
-                                                          wanted, cluster.nodes[std::size_t(cluster.source)].name)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the result must go to '{}', but no link leads there from '{}'", wanted,
+                                                          cluster.nodes[std::size_t(cluster.source)].name)};
   plan.route.resize(last + 1);
   for (const std::uint32_t place : *best) plan.route.push_back(cluster.nodes[std::size_t(routes.places[place].node)].name);
   if (!plan.codecs.empty()) {

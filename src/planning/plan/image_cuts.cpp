@@ -28,11 +28,10 @@ Status check_codec_at_cut(std::string_view codec, const Chain* chain, std::size_
   if (chain != nullptr && !chain->input)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("the codec {} encodes images, but the model has no input section in its model.yaml", codec)};
-  return Error{
-      ErrorCode::kInvalidArgument,
-      fmt::format("the codec {} encodes images, but cut {} holds {}: cut after the resize step (--cuts {}), or give "
-                  "this hop another codec",
-                  codec, cut, cut == 0 ? "a file that is not decoded yet" : "no image", kResizedCut)};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("the codec {} encodes images, but cut {} holds {}: cut after the resize step (--cuts {}), or give "
+                           "this hop another codec",
+                           codec, cut, cut == 0 ? "a file that is not decoded yet" : "no image", kResizedCut)};
 }
 
 void resize_on_source(Plan& plan) {

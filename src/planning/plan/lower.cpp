@@ -202,8 +202,7 @@ Status check_place_for_gates(const ProgramShape& shape, const Program& program) 
     return Error{ErrorCode::kUnsupported,
                  "results of gates return to the source: omit --result-to, or remove the gates from model.yaml"};
   if (shape.chain != nullptr && !shape.chain->inner_cuts.empty())
-    return Error{ErrorCode::kUnsupported,
-                 "a plan with cuts inside blocks does not support gates: plan with another planner"};
+    return Error{ErrorCode::kUnsupported, "a plan with cuts inside blocks does not support gates: plan with another planner"};
   return {};
 }
 

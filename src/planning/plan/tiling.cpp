@@ -72,8 +72,7 @@ std::string tiling_conflict(const Plan& plan) {
 }
 
 Status check_tiled_plan(const Plan& plan, const Cluster& cluster, const ProgramShape& shape) {
-  if (const std::string conflict = tiling_conflict(plan); !conflict.empty())
-    return Error{ErrorCode::kInvalidArgument, conflict};
+  if (const std::string conflict = tiling_conflict(plan); !conflict.empty()) return Error{ErrorCode::kInvalidArgument, conflict};
   if (shape.chain != nullptr && shape.chain->noise)
     return Error{ErrorCode::kUnsupported,
                  "tiles and strips send parts of the input to other nodes, and cannot be used with `noise` in model.yaml"};

@@ -318,10 +318,9 @@ class ModelProblem {
         codecs.pop_back();
       }
       if (route_of(problem_.places, places, answer_at).positions.size() > limits::kPlanStagesMax)
-        return Error{ErrorCode::kUnsupported,
-                     fmt::format("the best route has more than {} positions: plan for latency without "
-                                 "limits, or drop nodes",
-                                 limits::kPlanStagesMax)};
+        return Error{ErrorCode::kUnsupported, fmt::format("the best route has more than {} positions: plan for latency without "
+                                                          "limits, or drop nodes",
+                                                          limits::kPlanStagesMax)};
       TIDELINE_TRY(PlanResult result, finish("labels", {.places = std::move(places),
                                                         .stats = {.note = found->note},
                                                         .codecs = std::move(codecs),
@@ -664,9 +663,8 @@ Result<PlanResult> plan_best_split(const PlanRequest& request) {
   if (const std::uint32_t kept = request.question.keep_on_source.value_or(0); kept > 0) {
     auto split = model.best_split();
     if (split || split.error().code != ErrorCode::kInfeasible || kept < request.cost.profiles[0]->blocks.size()) return split;
-    return Error{
-        ErrorCode::kInfeasible,
-        "no cut is left for a split: all blocks must stay on the source to keep its input there. Leave out --split"};
+    return Error{ErrorCode::kInfeasible,
+                 "no cut is left for a split: all blocks must stay on the source to keep its input there. Leave out --split"};
   }
   if (model.has_codecs()) {
     auto coded = model.best_split();

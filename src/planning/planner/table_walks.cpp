@@ -22,16 +22,15 @@ bool counts_energy(const Table& table) {
 
 Status check_question(const Table& table, const Question& question) {
   if (!table.is_chain && table.exits.size() > limits::kGraphExitsMax)
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("of a graph of ops at most {} exits are planned, and this one has {}", limits::kGraphExitsMax,
-                             table.exits.size())};
+    return Error{ErrorCode::kUnsupported, fmt::format("of a graph of ops at most {} exits are planned, and this one has {}",
+                                                      limits::kGraphExitsMax, table.exits.size())};
   if (question.asks_for(Objective::kEnergy) && !counts_energy(table))
     return Error{ErrorCode::kInvalidArgument,
                  "planning for energy needs power figures, but no device has any: give at least one compute_w, "
                  "transmit_w, receive_w or idle_w"};
   if (question.keep_on_source && *question.keep_on_source > table.op_count())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("{} ops must stay on the source, and the table has {}",
-                                                          *question.keep_on_source, table.op_count())};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("{} ops must stay on the source, and the table has {}", *question.keep_on_source, table.op_count())};
   return {};
 }
 

@@ -35,13 +35,11 @@ Result<CheckedSchedule> run_policy(std::string_view policy, const Instance& inst
     for (const Policy& p : all) names.push_back(p.name);
     const std::string_view near = nearest(name, names);
     return Error{ErrorCode::kInvalidArgument,
-                 near.empty() ? fmt::format("unknown policy '{}'; it must be one of {}", printable(name),
-                                            fmt::join(names, ", "))
+                 near.empty() ? fmt::format("unknown policy '{}'; it must be one of {}", printable(name), fmt::join(names, ", "))
                               : fmt::format("unknown policy '{}'; did you mean '{}'?", printable(name), near)};
   }
   if (found->argument.empty() && colon != std::string_view::npos)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the policy {} takes no argument; write --policy {}", name, name)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the policy {} takes no argument; write --policy {}", name, name)};
 
   const auto start = std::chrono::steady_clock::now();
   CheckedSchedule answer;
@@ -49,8 +47,7 @@ Result<CheckedSchedule> run_policy(std::string_view policy, const Instance& inst
   answer.elapsed = std::chrono::steady_clock::now() - start;
   answer.schedule.policy = policy;
   auto report = check_schedule(instance, answer.schedule.layers);
-  if (!report)
-    return Error{ErrorCode::kInternal, fmt::format("the schedule of {} is invalid: {}", name, report.error().message)};
+  if (!report) return Error{ErrorCode::kInternal, fmt::format("the schedule of {} is invalid: {}", name, report.error().message)};
   answer.report = std::move(report).value();
   return answer;
 }

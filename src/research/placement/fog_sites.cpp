@@ -163,8 +163,8 @@ Result<FogSites> greedy_fog_sites(const Cluster& topology, const Network& networ
   }
   if (const auto device = matching.unserved())
     return Error{ErrorCode::kInfeasible,
-                 fmt::format("with at most {} devices for each fog node, no site near '{}' has room for it",
-                             coverage.capacity, topology.nodes[*device].name)};
+                 fmt::format("with at most {} devices for each fog node, no site near '{}' has room for it", coverage.capacity,
+                             topology.nodes[*device].name)};
   return matching.result();
 }
 

@@ -257,13 +257,12 @@ Result<Figure> reproduce_figure(std::string_view name, const FigureOptions& opti
     std::vector<std::string_view> names;
     for (const FigureEntry& known : kFigures) names.push_back(known.name);
     const std::string_view meant = nearest(name, names);
-    return Error{ErrorCode::kNotFound,
-                 fmt::format("no figure is called '{}'; there are {} and {}{}", printable(name), names[0], names[1],
-                             meant.empty() ? "" : fmt::format(" (did you mean {}?)", meant))};
+    return Error{ErrorCode::kNotFound, fmt::format("no figure is called '{}'; there are {} and {}{}", printable(name), names[0],
+                                                   names[1], meant.empty() ? "" : fmt::format(" (did you mean {}?)", meant))};
   }
   if (options.held_out_seeds == 0 || options.held_out_seeds > kHeldOutSeedsMax || options.tuning_seeds > kTuningSeedsMax)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("there are 1 to {} held-out seeds and 0 to {} tuning seeds",
-                                                          kHeldOutSeedsMax, kTuningSeedsMax)};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("there are 1 to {} held-out seeds and 0 to {} tuning seeds", kHeldOutSeedsMax, kTuningSeedsMax)};
   if (options.tasks < kFig4bStep)
     return Error{ErrorCode::kInvalidArgument, fmt::format("at least {} tasks are needed", kFig4bStep)};
   return entry->reproduce(options);

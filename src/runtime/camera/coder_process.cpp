@@ -25,8 +25,7 @@ Status await(int descriptor, short what, SteadyTime deadline, const CancelToken&
   while (true) {
     if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "the client cancelled the request during video coding"};
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
-    if (left.count() <= 0)
-      return Error{ErrorCode::kDeadlineExceeded, "video coding took longer than the deadline allows"};
+    if (left.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "video coding took longer than the deadline allows"};
     pollfd watched{descriptor, what, 0};
     const int ready = ::poll(&watched, 1, static_cast<int>(std::min(left, kAskWhetherOver).count()));
     if (ready > 0) return {};

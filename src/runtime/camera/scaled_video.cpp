@@ -61,8 +61,7 @@ Result<CodedFrame> ScaledVideo::decode(std::span<const std::int64_t> shape, std:
   request.starts_run = position.is_key() ? 1 : 0;
   Result<CodedFrame> frame = ask(request, packet.substr(PacketRun::kHeadBytes));
   if (!frame) return frame.error().code == ErrorCode::kOverloaded ? video_gap(frame.error().message) : frame.error();
-  if (frame->bytes.size() != request.image_bytes())
-    return Error{ErrorCode::kCorrupt, "a decoded frame has the wrong size"};
+  if (frame->bytes.size() != request.image_bytes()) return Error{ErrorCode::kCorrupt, "a decoded frame has the wrong size"};
   run_.finish(position);
   return frame;
 }

@@ -113,8 +113,7 @@ Result<std::size_t> sample_video(const std::string& file, std::size_t most, cons
     control.report({"Reading the video", std::min(frames.size(), most), most});
   }
   frames.trim();
-  if (frames.size() == 0)
-    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}': {}", printable(file, 400), trouble)};
+  if (frames.size() == 0) return Error{ErrorCode::kInvalidArgument, fmt::format("'{}': {}", printable(file, 400), trouble)};
   return frames.size();
 }
 

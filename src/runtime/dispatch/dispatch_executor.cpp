@@ -69,8 +69,7 @@ bool DispatchExecutor::report(const Attempt& attempt, Result<InferResponse>& out
   if (!is_renewed && !is_route_failure(outcome.error())) return false;
   fail(route.id);
   lock.unlock();
-  if (code == ErrorCode::kCancelled)
-    outcome = Error{ErrorCode::kDisconnected, "a node or a link on the request's route is down"};
+  if (code == ErrorCode::kCancelled) outcome = Error{ErrorCode::kDisconnected, "a node or a link on the request's route is down"};
   if (options_.on_failure) options_.on_failure(route, outcome.error());
   return true;
 }

@@ -33,8 +33,8 @@ struct CheckRules {
 // What changes while the task runs.
 struct CheckOrders {
   std::set<std::string> following = {};  // the options that may be followed
-  std::int64_t fit = 0;      // identifies the options in use. With another one, a node forgets what it has withdrawn
-  std::uint64_t sample = 0;  // identifies the sample of frames that a fit is waiting for; 0: there is none
+  std::int64_t fit = 0;                  // identifies the options in use. With another one, a node forgets what it has withdrawn
+  std::uint64_t sample = 0;              // identifies the sample of frames that a fit is waiting for; 0: there is none
   bool operator==(const CheckOrders&) const = default;
 };
 

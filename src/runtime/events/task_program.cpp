@@ -28,9 +28,7 @@ constexpr int kHostedCutsMax = 8;
 // The names of two nodes, with separators.
 constexpr std::size_t kLaneNameBytesMax = 3 * limits::kNameBytesMax;
 
-Error damaged_program(std::string_view why) {
-  return {ErrorCode::kInvalidArgument, fmt::format("the task's program {}", why)};
-}
+Error damaged_program(std::string_view why) { return {ErrorCode::kInvalidArgument, fmt::format("the task's program {}", why)}; }
 
 Status check_program(const TaskProgram& program) {
   TIDELINE_CHECK_OK(drop_rule_from(program.drop));

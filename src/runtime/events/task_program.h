@@ -44,7 +44,7 @@ struct TaskProgram {
   std::optional<HostedTiles> tiles = {};
   std::optional<HostedPrivate> two_party = {};
   std::optional<HostedDispatch> dispatch = {};
-  std::optional<HostedBudget> budget = {};      // only with `dispatch`, which names the options of the plans
+  std::optional<HostedBudget> budget = {};  // only with `dispatch`, which names the options of the plans
 
   bool takes_crops() const { return !crops_key.empty() && !then; }
   // What a node must support, for messages too. Empty: every node that reads cameras runs the task.

@@ -272,8 +272,8 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
   for (const TilingNode::Setup& setup : setups)
     if (site.neurons && setup.parts.size() > limits::kNodeStagesPerCallerMax)
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("node '{}' would run {} segments, but nodes support at most {}: divide fewer layers",
-                               setup.name, setup.parts.size(), limits::kNodeStagesPerCallerMax)};
+                   fmt::format("node '{}' would run {} segments, but nodes support at most {}: divide fewer layers", setup.name,
+                               setup.parts.size(), limits::kNodeStagesPerCallerMax)};
   for (TilingNode::Setup setup : setups) {
     setup.shares = shares_along(setup.route, setups, site.options.shares);
     const Cluster& from = setup.route.front() == source ? cluster_ : from_origin_;
@@ -285,8 +285,7 @@ Status DividedExecutor::deploy(const Site& site, const std::vector<NodePart>& st
 Status DividedExecutor::deploy_delivery(const Site& site, std::uint32_t first, const Control& control, DeployReport& report) {
   const std::uint32_t count = site.loaded.chain.block_count();
   if (first == count)
-    return Error{ErrorCode::kUnsupported,
-                 "--result-to needs a block behind the divided ones: add output steps to model.yaml"};
+    return Error{ErrorCode::kUnsupported, "--result-to needs a block behind the divided ones: add output steps to model.yaml"};
   const NodePart part = blocks_as_part(site.loaded, first, count - 1, site.codec);
   const std::string& gateway = site.options.sharing.gateway;
   TIDELINE_TRY(const std::vector<std::string> route, route_to(gateway.empty() ? source_name(cluster_) : gateway, cluster_));

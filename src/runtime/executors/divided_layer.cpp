@@ -119,8 +119,8 @@ Result<Tensor> DividedLayer::run(const Tensor& input, const Frame& frame) {
   const SteadyTime began = std::chrono::steady_clock::now();
   if (input.spec.dtype != DType::kFloat32 || input.spec.shape != input_.shape ||
       input.data.size() != byte_size(input_.dtype, input_.shape).value())
-    return Error{ErrorCode::kInvalidArgument, fmt::format("block {} received {}, but was divided for {}", block_,
-                                                          describe(input.spec), describe(input_))};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("block {} received {}, but was divided for {}", block_, describe(input.spec), describe(input_))};
   const std::vector<float> values = float_values(input);
   const std::size_t outputs = last_dimension(output_);
   std::vector<std::future<Result<RunAnswer>>> answers(workers_.size());

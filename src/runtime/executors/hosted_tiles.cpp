@@ -30,9 +30,7 @@ constexpr std::size_t kHostedHopsMax = 3, kHostedPartsMax = 5;
 // is preempted by it (node/daemon/shares.h).
 constexpr wire::Share kThiefShare{.compute_ppm = 100, .burst_ms = 1};
 
-Error invalid_tiles(std::string_view why) {
-  return {ErrorCode::kInvalidArgument, fmt::format("the task's tiles {}", why)};
-}
+Error invalid_tiles(std::string_view why) { return {ErrorCode::kInvalidArgument, fmt::format("the task's tiles {}", why)}; }
 
 bool is_side(std::int64_t length) { return length >= 1 && length <= kHostedSideMax; }
 
@@ -380,7 +378,8 @@ Result<PushedTiles> push_tiles(const LoadedModel& loaded, const Cluster& cluster
   if (planned.neurons) TIDELINE_CHECK_OK(pusher.push_layers(loaded, planned, division.blocks.last + 1, tiles));
   const std::uint32_t first = (tiles.layers.empty() ? division.blocks.last : tiles.layers.back().block) + 1;
   const std::uint32_t last = loaded.chain.block_count() - 1;
-  tiles.merges_on_gateway = first <= last && last_node != source && std::size_t{planned.rows} * planned.columns <= kGatewayTilesMax;
+  tiles.merges_on_gateway =
+      first <= last && last_node != source && std::size_t{planned.rows} * planned.columns <= kGatewayTilesMax;
   if (tiles.merges_on_gateway) {
     TIDELINE_TRY(PlanParts merging, pusher.push(DividedExecutor::blocks_as_part(loaded, first, last), last_node));
     merging.parts.back().program.stages.front().kept_inputs = 1;  // its input is merged from stored tiles

@@ -50,19 +50,17 @@ class LocalExecutor final : public BlockingExecutor {
     input_count_ = inputs.size();
     for (const TensorSpec& spec : session_->inputs()) {
       const auto position = position_by_name(inputs, spec.name);
-      if (!position)
-        return Error{ErrorCode::kInternal, fmt::format("the model has no input '{}'", printable(spec.name))};
+      if (!position) return Error{ErrorCode::kInternal, fmt::format("the model has no input '{}'", printable(spec.name))};
       read_.push_back(*position);
     }
     for (const TensorSpec& spec : outputs) {
       const auto made = position_by_name(session_->outputs(), spec.name);
       const auto position = made ? made : position_by_name(inputs, spec.name);
       if (!position || (made && !is_tensor_type(session_->outputs()[*made].dtype)))
-        return Error{
-            ErrorCode::kUnsupported,
-            fmt::format("the model's output '{}' is not a numeric, boolean or string tensor; select the others "
-                        "with output.tensors in model.yaml",
-                        printable(spec.name))};
+        return Error{ErrorCode::kUnsupported,
+                     fmt::format("the model's output '{}' is not a numeric, boolean or string tensor; select the others "
+                                 "with output.tensors in model.yaml",
+                                 printable(spec.name))};
       results_.push_back({spec.name, made.has_value(), *position});
     }
     return {};
@@ -73,8 +71,7 @@ class LocalExecutor final : public BlockingExecutor {
     const SteadyTime began = std::chrono::steady_clock::now();
     const std::vector<Tensor>& given = *request.inputs;
     if (given.size() != input_count_)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("the model has {} inputs, not {}", input_count_, given.size())};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("the model has {} inputs, not {}", input_count_, given.size())};
     std::vector<TensorView> inputs;
     for (const std::size_t position : read_) inputs.push_back(view(given[position]));
     std::vector<RunOutput> made(session_->outputs().size());

@@ -35,9 +35,9 @@ class NamedTensors {
     for (const TensorSpec& spec : specs) {
       const auto found = views_.find(spec.name);
       if (found == views_.end())
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("no part of the model makes '{}': use the model.yaml of the model's owner",
-                                 printable(spec.name))};
+        return Error{
+            ErrorCode::kInvalidArgument,
+            fmt::format("no part of the model makes '{}': use the model.yaml of the model's owner", printable(spec.name))};
       views.push_back(found->second);
     }
     return views;

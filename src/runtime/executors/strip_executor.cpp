@@ -75,10 +75,9 @@ Result<std::shared_ptr<StripExecutor>> StripExecutor::open(const TileHost& host,
 Result<std::vector<NodePart>> StripExecutor::make_steps(const LoadedModel& loaded, const StripPart& part,
                                                         const Control& control) {
   if (part.steps.size() > limits::kNodeStagesPerCallerMax)
-    return Error{
-        ErrorCode::kUnsupported,
-        fmt::format("the plan needs {} border exchanges, but nodes support at most {}: choose an earlier last block",
-                    part.steps.size(), limits::kNodeStagesPerCallerMax)};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("the plan needs {} border exchanges, but nodes support at most {}: choose an earlier last block",
+                             part.steps.size(), limits::kNodeStagesPerCallerMax)};
   std::vector<NodePart> steps;
   StripPicture whole(part, {1}, zeros_of(part.tensors.front().spec));
   for (std::size_t step = 0; step < part.steps.size(); ++step) {

@@ -28,9 +28,8 @@ Result<std::vector<std::string>> tiling_nodes(const PlanTiling& tiling, const Cl
 
 Status check_sharing(const TileSharing& sharing, const PlanTiling& tiling, const Cluster& cluster) {
   if (tiling.kind != PlanTiling::Kind::kTiles && (sharing.pool || !sharing.gateway.empty()))
-    return Error{
-        ErrorCode::kUnsupported,
-        fmt::format("{} need all their nodes at once and cannot be stolen: use a grid of tiles", kind_name(tiling))};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("{} need all their nodes at once and cannot be stolen: use a grid of tiles", kind_name(tiling))};
   if ((sharing.through_gateway || !sharing.gateway.empty()) && node_index(cluster, sharing.gateway) == cluster.nodes.size())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("the cluster has no node '{}' to be the gateway", printable(sharing.gateway))};

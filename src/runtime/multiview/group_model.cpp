@@ -90,8 +90,8 @@ Status check_pictures(const GroupParts& parts) {
 
 Result<std::vector<double>> class_probabilities(const GroupExit& exit, const TensorView& output) {
   if (output.spec->dtype != DType::kFloat32 || output.bytes.empty())
-    return Error{ErrorCode::kCorrupt, fmt::format("'{}' is {}, not a row of class scores",
-                                                  printable(output.spec->name), describe(*output.spec))};
+    return Error{ErrorCode::kCorrupt,
+                 fmt::format("'{}' is {}, not a row of class scores", printable(output.spec->name), describe(*output.spec))};
   std::vector<float> row(output.bytes.size() / sizeof(float));
   std::memcpy(row.data(), output.bytes.data(), row.size() * sizeof(float));
   if (!exit.has_softmax) return probabilities_of(row);

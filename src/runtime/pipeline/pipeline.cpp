@@ -222,8 +222,7 @@ Result<InferResponse> Pipeline::submit(SharedInputs inputs, FrameInfo frame) {
   if (in_flight_ >= options_.in_flight) {
     lock.unlock();
     if (options_.on_dropped) options_.on_dropped(1);
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("{} requests of the task are already in flight; retry", options_.in_flight)};
+    return Error{ErrorCode::kOverloaded, fmt::format("{} requests of the task are already in flight; retry", options_.in_flight)};
   }
   frame.number = started_++;
   ++in_flight_;

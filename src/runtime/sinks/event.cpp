@@ -87,8 +87,7 @@ std::string event_json(const Event& event) {
   if (event.latency) json["latency_ms"] = event.latency->count();
   json["nodes"] = event.nodes;
   add_origin(event.origin, json);
-  for (const Event::Missing& missing : event.missing)
-    json["missing"].push_back({{"node", missing.node}, {"why", missing.why}});
+  for (const Event::Missing& missing : event.missing) json["missing"].push_back({{"node", missing.node}, {"why", missing.why}});
   if (event.visit) json["visit"] = visit_json(*event.visit);
   for (const AlarmReport& report : event.reports) json["alarms"].push_back(alarm_json(event, report));
   constexpr std::array kUpdates{"", "news", "digest", "end"};

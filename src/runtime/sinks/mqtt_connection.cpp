@@ -322,14 +322,13 @@ std::size_t MqttConnection::payload_bytes_max(const std::string& topic) const {
 // A reply if the message cannot be sent at all.
 std::optional<Reply> MqttConnection::start_publish(const MqttMessage& message, int& id) {
   if (message.payload.size() > payload_bytes_max(message.topic))
-    return Reply::rejected(fmt::format("the message is larger than the packet limit of the MQTT broker {} ({} bytes)",
-                                       broker_, packet_bytes_max_));
+    return Reply::rejected(
+        fmt::format("the message is larger than the packet limit of the MQTT broker {} ({} bytes)", broker_, packet_bytes_max_));
   const int code = mosquitto_publish(client_, &id, message.topic.c_str(), static_cast<int>(message.payload.size()),
                                      message.payload.data(), features_.qos, message.retain && features_.retain);
   if (code == MOSQ_ERR_INVAL || code == MOSQ_ERR_MALFORMED_UTF8 || code == MOSQ_ERR_PAYLOAD_SIZE ||
       code == MOSQ_ERR_OVERSIZE_PACKET)
-    return Reply::rejected(
-        fmt::format("cannot publish on '{}': {}", printable(message.topic), mosquitto_strerror(code)));
+    return Reply::rejected(fmt::format("cannot publish on '{}': {}", printable(message.topic), mosquitto_strerror(code)));
   if (code != MOSQ_ERR_SUCCESS) fail_with(code, errno);
   return std::nullopt;
 }
@@ -337,8 +336,8 @@ std::optional<Reply> MqttConnection::start_publish(const MqttMessage& message, i
 // The reason code of a PUBACK (MQTT 5.0, 3.4.2.1).
 Reply MqttConnection::classify(int code, const std::string& topic) const {
   if (code < MQTT_RC_UNSPECIFIED) return Reply::accepted();
-  std::string reason = fmt::format("the MQTT broker {} refused a message on '{}': {}", broker_, printable(topic),
-                                   mosquitto_reason_string(code));
+  std::string reason =
+      fmt::format("the MQTT broker {} refused a message on '{}': {}", broker_, printable(topic), mosquitto_reason_string(code));
   if (code == MQTT_RC_QUOTA_EXCEEDED) return Reply::retry(std::move(reason));
   if (code == MQTT_RC_TOPIC_NAME_INVALID || code == MQTT_RC_PAYLOAD_FORMAT_INVALID || code == MQTT_RC_PACKET_TOO_LARGE)
     return Reply::rejected(std::move(reason));

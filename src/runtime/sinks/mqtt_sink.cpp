@@ -214,8 +214,7 @@ class MqttSink : public Sink {
     TIDELINE_TRY(connection_, std::move(opened));
     is_watching_status_ = false;
     if (!connection_->features().retain)
-      health_.warn(
-          fmt::format("the MQTT broker {} has no retained messages: late subscribers miss the status", health_.name()));
+      health_.warn(fmt::format("the MQTT broker {} has no retained messages: late subscribers miss the status", health_.name()));
     if (connection_->features().qos == 0)
       health_.warn(fmt::format("the MQTT broker {} has only QoS 0: events can be lost unnoticed", health_.name()));
     const std::lock_guard lock(mutex_);
@@ -282,8 +281,8 @@ class MqttSink : public Sink {
   }
 
   Reply too_large() const {
-    return Reply::rejected(fmt::format(
-        "the MQTT broker {} closes the connection over events of this size: raise its packet limit", health_.name()));
+    return Reply::rejected(
+        fmt::format("the MQTT broker {} closes the connection over events of this size: raise its packet limit", health_.name()));
   }
 
   // The connection ended while `message` was the first of `unacknowledged`.

@@ -24,9 +24,8 @@ Status use_client_certificate(SSL* session, const AnswerSink& config) {
   if (config.certificate_file.empty()) return {};
   const auto unusable = [](std::string_view key, const std::string& file, std::string_view expected) {
     ERR_clear_error();
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("`{}`: {} cannot be used: expected a readable PEM file with {}", key, printable(file, 400),
-                             expected)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("`{}`: {} cannot be used: expected a readable PEM file with {}", key,
+                                                          printable(file, 400), expected)};
   };
   SSL_set_default_passwd_cb(session, no_passphrase);
   if (SSL_use_certificate_chain_file(session, config.certificate_file.c_str()) != 1)

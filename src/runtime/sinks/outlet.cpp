@@ -170,8 +170,13 @@ class DeliveryOutlet final : public Outlet {
     for (const auto& lane : lanes_) {
       // A broker's topics depend on the tasks.
       if (open_paths.contains(lane->path) && lane->config.kind != AnswerSink::Kind::kMqtt) continue;
-      if (const auto sink = open_sink(*lane, options, discovery); !sink)
-        return with_context(sink.error(), "sink " + lane->health.name());
+      if (const auto sink = open_sink(*lane, options, discovery); !sink) {
+        Error error = with_context(sink.error(), "sink " + lane->health.name());
+        // An address may hold a password.
+        const bool is_path = lane->config.kind == AnswerSink::Kind::kFile || lane->config.kind == AnswerSink::Kind::kPictures;
+        if (is_path && !error.place) error.place = FilePlace{lane->config.target};
+        return error;
+      }
     }
     return {};
   }

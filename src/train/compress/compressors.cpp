@@ -150,8 +150,7 @@ Result<std::unique_ptr<Compressor>> make_compressor(const CompressorSettings& se
     if (!fits(key, found->second)) return out_of_range(info.name, key, fmt::format("{}", found->second));
   }
   const auto too_large = [](std::string_view what, std::size_t max) {
-    return Error{ErrorCode::kOverloaded,
-                 fmt::format("a model has more than {} {}, which no update may have", max, what)};
+    return Error{ErrorCode::kOverloaded, fmt::format("a model has more than {} {}, which no update may have", max, what)};
   };
   if (layers.empty()) return invalid("a model has no layers, and so nothing to send");
   if (layers.size() > limits::kUpdateLayersMax) return too_large("layers", limits::kUpdateLayersMax);

@@ -119,8 +119,7 @@ class LowRank final : public Compressor {
       }
       const std::vector<float> factor = project(layers()[l], basis(key_of({key, l}), layers()[l].rows, rank_), numbers);
       if (std::any_of(factor.begin(), factor.end(), [](float x) { return !std::isfinite(x); }))
-        return Error{ErrorCode::kInvalidArgument,
-                     "a product of low-rank is beyond a float's range: take a smaller rate"};
+        return Error{ErrorCode::kInvalidArgument, "a product of low-rank is beyond a float's range: take a smaller rate"};
       append_all(out, std::span(factor));
     }
     return {};

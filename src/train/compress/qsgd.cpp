@@ -57,9 +57,8 @@ class Qsgd final : public Compressor {
       // Not below the largest magnitude: that is a float, and rounding keeps the order.
       const auto norm = static_cast<float>(std::sqrt(squares));
       if (!std::isfinite(norm))
-        return Error{
-            ErrorCode::kInvalidArgument,
-            "the norm of a bucket is beyond a float's range: take a smaller rate, or a smaller bucket of qsgd"};
+        return Error{ErrorCode::kInvalidArgument,
+                     "the norm of a bucket is beyond a float's range: take a smaller rate, or a smaller bucket of qsgd"};
       bits.write(std::bit_cast<std::uint32_t>(norm), 32);
       if (norm == 0) return {};
       levels.resize(size);

@@ -204,8 +204,8 @@ class TorchNet final : public Net {
   Result<std::unique_ptr<Pass>> forward(NodeRange range, const std::vector<TensorView>& inputs,
                                         const ForwardOptions& options) override {
     if (range.first >= range.last || range.last > graph_.nodes.size())
-      return Error{ErrorCode::kInvalidArgument, fmt::format("nodes [{}, {}) are outside the model's {}", range.first,
-                                                            range.last, graph_.nodes.size())};
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("nodes [{}, {}) are outside the model's {}", range.first, range.last, graph_.nodes.size())};
     const Boundary edge = boundary(range);
     if (inputs.size() != edge.inputs.size())
       return Error{ErrorCode::kInvalidArgument,

@@ -121,9 +121,8 @@ Result<std::string> write_initializers(std::string_view onnx, const std::vector<
       const auto found = wanted.find(place.name);
       if (found == wanted.end()) continue;
       if (place.bytes != found->second.size_bytes())
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("initialiser '{}' holds {} bytes in the file, {} are to be written",
-                                 printable(place.name), place.bytes, found->second.size_bytes())};
+        return Error{ErrorCode::kInvalidArgument, fmt::format("initialiser '{}' holds {} bytes in the file, {} are to be written",
+                                                              printable(place.name), place.bytes, found->second.size_bytes())};
       const auto* from = reinterpret_cast<const char*>(found->second.data());
       for (const Field& part : place.numbers) {
         std::memcpy(file.data() + part.begin, from, part.end - part.begin);

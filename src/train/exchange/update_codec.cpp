@@ -22,8 +22,7 @@ Result<std::vector<std::byte>> UpdateCodec::encode(std::span<const float> update
 Status UpdateCodec::decode(std::span<const std::byte> bytes, std::span<float> into) const {
   const std::size_t buffer_bytes = buffers_ * sizeof(float);
   if (bytes.size() < buffer_bytes || into.size() != compressor_->numbers() + buffers_)
-    return Error{ErrorCode::kCorrupt,
-                 fmt::format("{} bytes are not a valid update of {} numbers", bytes.size(), into.size())};
+    return Error{ErrorCode::kCorrupt, fmt::format("{} bytes are not a valid update of {} numbers", bytes.size(), into.size())};
   const std::size_t parameters = into.size() - buffers_;
   TIDELINE_CHECK_OK(compressor_->decode(bytes.first(bytes.size() - buffer_bytes), into.first(parameters)));
   if (buffers_ > 0) std::memcpy(into.data() + parameters, bytes.data() + bytes.size() - buffer_bytes, buffer_bytes);

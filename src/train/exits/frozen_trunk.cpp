@@ -41,9 +41,8 @@ Result<std::size_t> find_cut(const Chain& chain, const std::string& wanted, std:
     if (number == cut || wanted == block || wanted == chain.cuts[cut].tensors.front().name) return cut;
     names.emplace_back(block);
   }
-  return Error{ErrorCode::kInvalidArgument,
-               fmt::format("there is no cut '{}'; {} can be added after: {}", printable(wanted), what,
-                           printable(fmt::format("{}", fmt::join(names, ", ")), 1000))};
+  return Error{ErrorCode::kInvalidArgument, fmt::format("there is no cut '{}'; {} can be added after: {}", printable(wanted),
+                                                        what, printable(fmt::format("{}", fmt::join(names, ", ")), 1000))};
 }
 
 Status append_features(Engine& engine, const Model& model, const std::string& tensor, const DataSet& data,

@@ -76,9 +76,8 @@ Result<std::string> with_head(std::string_view onnx, const std::string& cut, con
   const std::int64_t least = features.size() == 1 ? kRowOpsetMin : kMapOpsetMin;
   for (const auto& opset : model.opset_import())
     if ((opset.domain().empty() || opset.domain() == "ai.onnx") && opset.version() < least)
-      return Error{
-          ErrorCode::kUnsupported,
-          fmt::format("the model is of opset {}; an exit needs {} or more: export it again", opset.version(), least)};
+      return Error{ErrorCode::kUnsupported,
+                   fmt::format("the model is of opset {}; an exit needs {} or more: export it again", opset.version(), least)};
   // Before version 4 every weight was an input too.
   model.set_ir_version(std::max<std::int64_t>(model.ir_version(), 4));
   onnx::GraphProto& graph = *model.mutable_graph();

@@ -71,8 +71,8 @@ Result<std::vector<NetBlock>> measured_blocks(NetModel& model) {
   if (blocks.empty() || blocks.back().nodes.last != model.trained_range().last)
     return Error{ErrorCode::kUnsupported, "the model does not return a row for each sample"};
   if (blocks.size() > limits::kTrainBlocksMax)
-    return Error{ErrorCode::kUnsupported, fmt::format("the model has {} blocks; stages support at most {}", blocks.size(),
-                                                      limits::kTrainBlocksMax)};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("the model has {} blocks; stages support at most {}", blocks.size(), limits::kTrainBlocksMax)};
   return blocks;
 }
 
@@ -84,9 +84,9 @@ Result<std::vector<BlockForm>> forms_of(const Net& net, const std::vector<NetBlo
     for (const std::size_t place : net.parameters_of(block.nodes)) {
       const FlatTensor& tensor = net.parameter_list()[place];
       if (std::exchange(is_taken[place], 1) != 0)
-        return Error{ErrorCode::kUnsupported,
-                     fmt::format("several blocks use the weight '{}'; in stages each weight belongs to one",
-                                 printable(tensor.name))};
+        return Error{
+            ErrorCode::kUnsupported,
+            fmt::format("several blocks use the weight '{}'; in stages each weight belongs to one", printable(tensor.name))};
       form.parameters.push_back({tensor.offset, tensor.count});
     }
     for (const std::size_t place : net.buffers_of(block.nodes))

@@ -48,9 +48,8 @@ Result<std::vector<std::int64_t>> sample_shape(const std::string& file, const st
                  fmt::format("{} has {} inputs; a model with one is trained", printable(name), graph.inputs.size())};
   const std::vector<std::int64_t>& shape = graph.tensor(graph.inputs.front()).spec.shape;
   if (shape.size() < 2 || std::any_of(shape.begin() + 1, shape.end(), [](std::int64_t dim) { return dim <= 0; }))
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("the input of {} is {}; every dimension but the first must be known", printable(name),
-                             describe(graph.tensor(graph.inputs.front()).spec))};
+    return Error{ErrorCode::kUnsupported, fmt::format("the input of {} is {}; every dimension but the first must be known",
+                                                      printable(name), describe(graph.tensor(graph.inputs.front()).spec))};
   return std::vector<std::int64_t>(shape.begin() + 1, shape.end());
 }
 
@@ -190,8 +189,7 @@ Result<double> NetModel::measure_clip(const DataSet& data) {
   std::ranges::sort(norms);
   // As short as a person would write it.
   const double clip = std::stod(fmt::format("{:.3g}", norms[norms.size() / 2]));
-  if (clip <= 0)
-    return Error{ErrorCode::kInvalidArgument, "most features in front of the noise are zero: give its `clip`"};
+  if (clip <= 0) return Error{ErrorCode::kInvalidArgument, "most features in front of the noise are zero: give its `clip`"};
   front_->set_clip(clip);
   return clip;
 }
@@ -268,9 +266,8 @@ Status NetModel::fits(const DataSet& data, std::span<const std::uint32_t> rows) 
   const auto classes = static_cast<std::int64_t>(loss.gradient.data.size() / sizeof(float) / weights_.size());
   for (const std::uint32_t row : rows)
     if (data.labels[row] < 0 || data.labels[row] >= classes)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("sample {} has the label {}; the model has {} classes (0 to {})", row, data.labels[row],
-                               classes, classes - 1)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("sample {} has the label {}; the model has {} classes (0 to {})", row,
+                                                            data.labels[row], classes, classes - 1)};
   return {};
 }
 

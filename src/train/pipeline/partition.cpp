@@ -55,8 +55,7 @@ class Programme {
     std::uint32_t used = 1;
     for (std::uint32_t machines = 2; machines <= question_.machines; ++machines)
       if (cell(layers, machines).period < cell(layers, used).period) used = machines;
-    if (question_.fits && std::isinf(cell(layers, used).period))
-      return Error{ErrorCode::kInfeasible, "no partition fits"};
+    if (question_.fits && std::isinf(cell(layers, used).period)) return Error{ErrorCode::kInfeasible, "no partition fits"};
     return read(used);
   }
 

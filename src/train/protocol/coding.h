@@ -69,8 +69,7 @@ Result<Message> decode_train(std::span<const std::byte> meta, std::uint64_t payl
   visit(reader, message);
   TIDELINE_CHECK_OK(reader.status());
   if (!fits_train_payload(message, payload_bytes))
-    return Error{ErrorCode::kCorrupt,
-                 fmt::format("{} has a payload of another size than it may", to_string(Message::kType))};
+    return Error{ErrorCode::kCorrupt, fmt::format("{} has a payload of another size than it may", to_string(Message::kType))};
   return message;
 }
 
@@ -81,8 +80,7 @@ Result<Message> decode_train(const Frame& frame) {
     TIDELINE_TRY(auto refusal, wire::decode<wire::ErrorMessage>(frame.meta, frame.header.payload_bytes));
     return std::move(refusal.error);
   }
-  return Error{ErrorCode::kCorrupt,
-               fmt::format("expected {}, got {}", to_string(Message::kType), to_string(frame.header.type))};
+  return Error{ErrorCode::kCorrupt, fmt::format("expected {}, got {}", to_string(Message::kType), to_string(frame.header.type))};
 }
 
 template <class Message>

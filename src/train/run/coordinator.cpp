@@ -87,8 +87,8 @@ Status TrainingRun::wait_for_somebody() {
                    "no worker is left: all were lost, or sent updates that are not finite (a lower rate may help)"};
     (void)crew_.next(std::min(deadline, deadline_in(kLookForLost)));
     if (std::chrono::steady_clock::now() >= deadline)
-      return Error{ErrorCode::kDeadlineExceeded, fmt::format("none of {} workers has responded for {:.0f} s",
-                                                             crew_.alive(), std::chrono::duration<double>(wait).count())};
+      return Error{ErrorCode::kDeadlineExceeded, fmt::format("none of {} workers has responded for {:.0f} s", crew_.alive(),
+                                                             std::chrono::duration<double>(wait).count())};
   }
 }
 
@@ -161,9 +161,8 @@ Result<TrainReport> run_training(const Job& given, const TrainOptions& options) 
   TIDELINE_TRY(Job job, with_rounds(wanted, crew->samples()));
   job.classes = crew->classes();
   if (options.resume && options.resume->round > job.rounds)
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("{} epochs of these data are {} rounds, and the checkpoint is after {}", job.epochs,
-                             job.rounds, options.resume->round)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} epochs of these data are {} rounds, and the checkpoint is after {}",
+                                                          job.epochs, job.rounds, options.resume->round)};
   if (options.on_summaries) TIDELINE_CHECK_OK(options.on_summaries(crew->summaries(options.model)));
   if (options.on_start) options.on_start(job.rounds);
   const Strategy& strategy = *find_strategy(job.strategy.name);

@@ -33,9 +33,9 @@ struct Answer {
   TrainUpdate update;
   TrainStaged staged;
   TrainMeasured measured;
-  std::vector<float> numbers;    // of an update, decoded; of a model
-  double norm = 0;               // length of the update; not finite where a number of it is not
-  std::vector<std::byte> bytes;  // of a state
+  std::vector<float> numbers;        // of an update, decoded; of a model
+  double norm = 0;                   // length of the update; not finite where a number of it is not
+  std::vector<std::byte> bytes;      // of a state
   std::vector<std::string> classes;  // the class folders of its data
 };
 

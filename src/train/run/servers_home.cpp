@@ -221,8 +221,7 @@ class ServersHome final : public ModelHome {
 
   static Error half_moved(std::string_view why) {
     return {ErrorCode::kDisconnected,
-            fmt::format("a part of the model has taken a step that the others cannot take: {}; resume from a checkpoint",
-                        why)};
+            fmt::format("a part of the model has taken a step that the others cannot take: {}; resume from a checkpoint", why)};
   }
 
   std::vector<TrainWork::Member> heads() const {

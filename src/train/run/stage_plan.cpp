@@ -25,15 +25,13 @@ Result<StagePlan> plan_of_stated_cuts(const Job& job, std::span<const BlockForm>
                                       std::span<const std::uint32_t> able) {
   const std::vector<std::uint32_t>& cuts = job.strategy.cuts;
   if (cuts.back() >= forms.size())
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the model has cuts 1 to {} between its blocks, and the job names {}", forms.size() - 1,
-                             cuts.back())};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the model has cuts 1 to {} between its blocks, and the job names {}",
+                                                          forms.size() - 1, cuts.back())};
   if (const std::uint32_t least = least_first_blocks(forms); cuts.front() < least)
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format(
-            "the blocks before cut {} have no weights, so raw samples would be sent: begin with cut {} or a later one",
-            cuts.front(), least)};
+        fmt::format("the blocks before cut {} have no weights, so raw samples would be sent: begin with cut {} or a later one",
+                    cuts.front(), least)};
   const bool has_replicas = !job.strategy.replicas.empty();
   const ReplicatedStages row{has_replicas ? job.strategy.replicas : std::vector<std::uint32_t>(cuts.size() + 1, 1)};
   const std::vector<std::uint32_t> home = homes(job, first, row.members());

@@ -150,8 +150,8 @@ class StagedRun final : public TrainingRun {
       if (std::ranges::binary_search(able, worker))
         return plan_stages(job_, options_.blocks, times_, worker, able, options_.memory);
     }
-    return Error{ErrorCode::kDisconnected, first_workers_ == 1 ? "worker 0, which has the samples, is lost"
-                                                               : "all workers that have samples are lost"};
+    return Error{ErrorCode::kDisconnected,
+                 first_workers_ == 1 ? "worker 0, which has the samples, is lost" : "all workers that have samples are lost"};
   }
 
   // Waits for lost workers if their samples or their memory are needed.
@@ -360,8 +360,7 @@ class StagedRun final : public TrainingRun {
 }  // namespace
 
 Result<std::unique_ptr<TrainingRun>> make_staged_run(const Job& job, const TrainOptions& options, Crew& crew) {
-  if (options.blocks.empty())
-    return Error{ErrorCode::kInvalidArgument, "a run in stages needs to know the model's blocks"};
+  if (options.blocks.empty()) return Error{ErrorCode::kInvalidArgument, "a run in stages needs to know the model's blocks"};
   auto run = std::make_unique<StagedRun>(job, options, crew);
   TIDELINE_CHECK_OK(run->load());
   return std::unique_ptr<TrainingRun>(std::move(run));

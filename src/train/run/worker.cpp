@@ -171,8 +171,7 @@ class WorkerRun {
               answered = server_->answer(channel, frame);
               break;
             }
-            answered =
-                Error{ErrorCode::kCorrupt, fmt::format("a worker does not accept {}", to_string(frame.header.type))};
+            answered = Error{ErrorCode::kCorrupt, fmt::format("a worker does not accept {}", to_string(frame.header.type))};
         }
       }));
       TIDELINE_CHECK_OK(answered);

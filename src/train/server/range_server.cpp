@@ -21,9 +21,7 @@ Job with_all_rounds(Job job, std::uint64_t rounds) {
   return job;
 }
 
-Error no_range(std::uint32_t range) {
-  return {ErrorCode::kNotFound, fmt::format("this server does not hold range {}", range)};
-}
+Error no_range(std::uint32_t range) { return {ErrorCode::kNotFound, fmt::format("this server does not hold range {}", range)}; }
 
 }  // namespace
 
@@ -288,8 +286,7 @@ Status RangeServer::handle(Channel& channel, std::uint64_t id, const TrainApply&
         step = to.take();
       }
     } else if (version != apply.version + 1) {
-      return Error{ErrorCode::kCorrupt,
-                   fmt::format("range {} is at version {}, not at {}", apply.range, version, apply.version)};
+      return Error{ErrorCode::kCorrupt, fmt::format("range {} is at version {}, not at {}", apply.range, version, apply.version)};
     }
   }
   if (!apply.shares.empty()) {
@@ -316,8 +313,7 @@ Status RangeServer::handle(Channel& channel, std::uint64_t id, const TrainCopy& 
       StateReader from(bytes);
       TIDELINE_CHECK_OK(shard->load(from));
       TIDELINE_CHECK_OK(from.finish());
-      if (shard->version() != copy.version)
-        return Error{ErrorCode::kCorrupt, "a state has a different version than announced"};
+      if (shard->version() != copy.version) return Error{ErrorCode::kCorrupt, "a state has a different version than announced"};
       place.shard = std::move(shard);
       const auto turn = follow_shared(*place.shard);
       served.age = shared_steps();

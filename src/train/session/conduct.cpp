@@ -472,8 +472,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
     std::vector<std::uint32_t> rows(test.size());
     std::iota(rows.begin(), rows.end(), 0U);
     if (job.recordings && !job.classes.empty()) TIDELINE_CHECK_OK(take_classes(job, *model, job.classes, test, {}));
-    if (const Status fits = model->fits(test, rows); !fits)
-      return with_context(fits.error(), "the test data");
+    if (const Status fits = model->fits(test, rows); !fits) return with_context(fits.error(), "the test data");
   }
   // Of a model in stages each worker is sent the weights of its own blocks, round by round.
   std::string sent = for_workers;

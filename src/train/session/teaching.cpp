@@ -27,12 +27,10 @@ Result<std::vector<float>> normalised_predictions(Engine& engine, const Model& t
     TIDELINE_TRY(part.samples, make_batch(data, rows.subspan(first, part.size()), student.sample_form()));
     TIDELINE_TRY(const Predictions predicted, predict(engine, teacher, part, {}, {}));
     if (predicted.values.size() != part.size() * width)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("the teacher returns {} values for a sample, and the model {}",
-                               predicted.values.size() / part.size(), width)};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("the teacher returns {} values for a sample, and the model {}",
+                                                            predicted.values.size() / part.size(), width)};
     for (const float value : predicted.values) {
-      if (!std::isfinite(value))
-        return Error{ErrorCode::kInvalidArgument, "the teacher returns a value that is not finite"};
+      if (!std::isfinite(value)) return Error{ErrorCode::kInvalidArgument, "the teacher returns a value that is not finite"};
       values.push_back((value - student.target().mean_at(values.size())) / student.target().std_at(values.size()));
     }
   }

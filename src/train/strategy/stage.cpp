@@ -232,8 +232,7 @@ class StageRound {
     std::vector<std::int32_t> known;
     for (const float number : labels.numbers) {
       if (!(number >= 0 && number < static_cast<float>(classes())))
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("a label is {}, and the model has {} classes", number, classes())};
+        return Error{ErrorCode::kInvalidArgument, fmt::format("a label is {}, and the model has {} classes", number, classes())};
       known.push_back(static_cast<std::int32_t>(number));
     }
     return cross_entropy({&spec, std::as_bytes(answers)}, known);
@@ -395,8 +394,7 @@ Result<StageDone> StageRule::compute(Learner& learner, const StageOrder& order, 
   if (state.empty() && (!optimiser_ || range != range_))
     return Error{ErrorCode::kInvalidArgument, "this stage has no state of its blocks"};
   if (group.rank() == 0 && group.size() > 1 && parameters_of(forms_, range).empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "the first stage has no weights, so it would send raw samples; take a later cut"};
+    return Error{ErrorCode::kInvalidArgument, "the first stage has no weights, so it would send raw samples; take a later cut"};
   if (!state.empty()) {
     if (range != range_) blocks->keep_only(range);
     range_ = range;

@@ -104,8 +104,7 @@ Result<std::unique_ptr<Learner>> make_head_learner(const Job& job, const std::st
   TIDELINE_TRY(const auto engine, make_engine({.threads = 1}));
   TIDELINE_TRY(ImageFeatures train, read_features(*engine, model, width, *job.input, folder, {.cancel = cancel}));
   if (train.files.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("'{}' has no image that can be read", printable(folder.path, 400))};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' has no image that can be read", printable(folder.path, 400))};
   ImageFeatures test = job.new_head->holds_out ? hold_out(train, job.classes.size(), job.seed) : ImageFeatures();
   const auto left_out = static_cast<std::size_t>(std::ranges::count_if(folder.listed.left_out, &LeftOut::is_picture));
   return std::unique_ptr<Learner>(

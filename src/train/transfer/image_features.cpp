@@ -64,8 +64,7 @@ Result<ImageFeatures> read_features(Engine& engine, const Model& trunk, std::siz
       !std::ranges::all_of(all.features.numbers, [](float number) { return std::isfinite(number); }))
     return Error{
         ErrorCode::kInvalidArgument,
-        fmt::format("the features are not {} finite numbers for each image: check the input section of model.yaml",
-                    width)};
+        fmt::format("the features are not {} finite numbers for each image: check the input section of model.yaml", width)};
   return all;
 }
 

@@ -82,9 +82,8 @@ Status Objective::add_task(Engine& engine, const compression::FitRequest& reques
     }
     const auto teacher = std::ranges::find(taught, output.name, &ModelOutput::name);
     if (teacher == taught.end())
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("output '{}' has neither labels nor a teacher's output of its name", printable(output.name))};
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("output '{}' has neither labels nor a teacher's output of its name", printable(output.name))};
     if (classes > 0 && output.is_choice)
       add(Kind::kDistillation, request.task_weight, output.logits, teacher->logits);
     else if (seen[place_in(probed, output.name)].spec.dtype == DType::kFloat32)

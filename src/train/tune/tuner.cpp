@@ -83,8 +83,7 @@ class Student {
       const std::vector<Tensor>& inputs = samples_[row].inputs;
       const auto found = std::ranges::find_if(inputs, [&](const Tensor& input) { return input.spec.name == name; });
       if (found == inputs.end() || found->spec.shape.empty())
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("sample {} has no batch for the input '{}'", row, printable(name))};
+        return Error{ErrorCode::kInvalidArgument, fmt::format("sample {} has no batch for the input '{}'", row, printable(name))};
       if (filled == 0) {
         all = {found->spec, Buffer(found->data.size() * rows.size())};
         all.spec.shape.front() *= std::ssize(rows);

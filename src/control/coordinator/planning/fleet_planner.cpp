@@ -454,8 +454,7 @@ bool FleetPlanner::avoid_refused_video(const TaskDeployer::Failure& failure) {
   TaskAssignment& assigned = failure.task->assigned;
   if (!task.max_loss || !assigned.refused_video.learn(failure.error, assigned.plan.codec)) return false;
   assigned.refused_video.remove_from(task.lossy);
-  log(LogLevel::kWarning,
-      fmt::format("task '{}' is planned without H.264: {}", task.name, failure.error.message));
+  log(LogLevel::kWarning, fmt::format("task '{}' is planned without H.264: {}", task.name, failure.error.message));
   plan_afresh(*failure.task);
   return true;
 }

@@ -35,8 +35,8 @@ Result<std::string> remove_task(FleetParts& parts, const std::string& name) {
 Result<std::string> remove_sensor(FleetParts& parts, const std::string& task, const std::string& sensor) {
   if (!parts.io.publisher().forget_sensor(task, sensor))
     return Error{ErrorCode::kNotFound,
-                 fmt::format("no task '{}' has a sensor '{}'; under an MQTT wildcard, a sensor's name is its whole topic",
-                             task, printable(sensor, 400))};
+                 fmt::format("no task '{}' has a sensor '{}'; under an MQTT wildcard, a sensor's name is its whole topic", task,
+                             printable(sensor, 400))};
   return nlohmann::json{{"removed", task + "/" + sensor}}.dump();
 }
 

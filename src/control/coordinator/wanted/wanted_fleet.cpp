@@ -92,8 +92,7 @@ Status WantedFleet::remove_unfit(const std::string& name, const Commit& commit) 
   const std::vector<UnfitTask> before = unfit_;
   const auto named = std::ranges::find(before, name, [](const UnfitTask& task) { return task.stored.name; });
   if (named == before.end())
-    return Error{ErrorCode::kNotFound,
-                 fmt::format("no task is named '{}'; `tideline fleet status -o json` lists them", name)};
+    return Error{ErrorCode::kNotFound, fmt::format("no task is named '{}'; `tideline fleet status -o json` lists them", name)};
   // Its second task was submitted with the same entry.
   std::erase_if(unfit_, [&](const UnfitTask& task) {
     return task.stored.spec == named->stored.spec && (task.stored.name == name || task.stored.name == second_task_name(name));

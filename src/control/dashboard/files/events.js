@@ -51,7 +51,7 @@ export function showNotes(site) {
   for (const [name, node] of silent.slice(0, 5))
     if (node.silent) {
       const text = `${name} has been unreachable since ${clock(node.silent.since_ms)}${fate(site, node.silent.tasks)}.`;
-      notes.push([`node ${name}`, { text, kind: 'bad' }]);
+      notes.push([`node ${name}`, { text: node.silent.why ? `${text} Cause: ${plain(node.silent.why)}` : text, kind: 'bad' }]);
     }
   if (silent.length > 5) notes.push(['nodes', { text: `In all, ${silent.length} nodes are unreachable.`, kind: 'bad' }]);
   if (site.state_error)

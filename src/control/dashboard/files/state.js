@@ -2,7 +2,7 @@
 
 /**
  * @typedef {{expiry_ms: number, expires_soon: boolean}} Certificate
- * @typedef {{since_ms: number, tasks: string[]}} Silence
+ * @typedef {{since_ms: number, tasks: string[], why?: string}} Silence
  * @typedef {{tier: 'device' | 'edge' | 'cloud', used: number, cores?: number, reserved?: number, segments?: number,
  *   silent?: Silence, certificate?: Certificate, upload_left_ms?: number}} SiteNode
  * @typedef {{from: string, to: string, mbit_s: number, rtt_ms: number, used: number, reserved?: number}} SiteLink

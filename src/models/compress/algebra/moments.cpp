@@ -131,8 +131,7 @@ Result<std::vector<Moments>> collect_moments(const Task& task, std::span<const C
     TIDELINE_CHECK_OK(task.control.check());
     all.push_back(sums[i].finish());
     if (!std::isfinite(std::reduce(all.back().variance.begin(), all.back().variance.end())))
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("'{}' is not finite on the samples", printable(tensors[i]))};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is not finite on the samples", printable(tensors[i]))};
   }
   return all;
 }

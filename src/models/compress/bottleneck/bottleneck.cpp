@@ -77,10 +77,9 @@ Result<std::vector<std::size_t>> patch_sides(const FittedCut& cut, const Setting
   const auto wanted = settings.number("patch");
   std::vector<std::size_t> sides{static_cast<std::size_t>(wanted.value_or(1))};
   if (const std::size_t values = cut.grid(sides.front()).patch_values(); values > kChosenPatchValuesMax)
-    return Error{
-        ErrorCode::kUnsupported,
-        fmt::format("a patch of side {} at '{}' has {} values, more than {}: choose a smaller patch or another cut",
-                    sides.front(), printable(cut.site().tensor), values, kChosenPatchValuesMax)};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("a patch of side {} at '{}' has {} values, more than {}: choose a smaller patch or another cut",
+                             sides.front(), printable(cut.site().tensor), values, kChosenPatchValuesMax)};
   for (std::size_t side = 2; !wanted; side *= 2) {
     const PatchGrid grid = cut.grid(side);
     if (side > std::min(grid.height, grid.width) || grid.patch_values() > kPatchValuesMax ||

@@ -80,11 +80,10 @@ struct ScaledWeight {
 
 Result<FittedCut> FittedCut::load(const Task& task, const onnx::ModelProto& model, const CutSite& site) {
   if (task.samples.size() < kSamplesMin)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("expected at least {} samples besides the held-out ones, found {}: give more frames with "
-                    "--input",
-                    kSamplesMin, task.samples.size())};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("expected at least {} samples besides the held-out ones, found {}: give more frames with "
+                             "--input",
+                             kSamplesMin, task.samples.size())};
   FittedCut cut(task, site);
   TIDELINE_CHECK_OK(cut.collect_features(model));
   TIDELINE_CHECK_OK(cut.build_tail(model));
@@ -104,10 +103,9 @@ Status FittedCut::collect_features(const onnx::ModelProto& model) {
   for (const Sample* sample : chosen) {
     TIDELINE_TRY(std::vector<Tensor> seen, head.run(*sample, task_->control));
     if (seen.front().spec.shape != site_.shape)
-      return Error{
-          ErrorCode::kUnsupported,
-          fmt::format("the size of '{}' differs between samples: give the model one input size in model.yaml",
-                      printable(site_.tensor))};
+      return Error{ErrorCode::kUnsupported,
+                   fmt::format("the size of '{}' differs between samples: give the model one input size in model.yaml",
+                               printable(site_.tensor))};
     if (!all_finite(floats_of(seen.front())))
       return Error{ErrorCode::kUnsupported, fmt::format("'{}' is not finite for a sample", printable(site_.tensor))};
     features_.push_back(sample_of(std::move(seen.front()), site_.tensor));
@@ -235,8 +233,7 @@ Result<RatePoint> FittedCut::measure(const Coder& coder) {
     TIDELINE_TRY(const std::vector<Tensor> seen, tail_runner_->run(restored[i], task_->control));
     const std::span<const float> found = floats_of(seen.front()), wanted = floats_of(references_[i]);
     if (found.size() != wanted.size())
-      return Error{ErrorCode::kUnsupported,
-                   "the size of the final layers' outputs depends on the values at the cut"};
+      return Error{ErrorCode::kUnsupported, "the size of the final layers' outputs depends on the values at the cut"};
     std::vector<float> difference(found.size());
     std::ranges::transform(found, wanted, difference.begin(), std::minus{});
     errors.add(difference);

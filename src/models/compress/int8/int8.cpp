@@ -115,8 +115,8 @@ class Int8Compressor final : public Compressor {
       by_reason.emplace(layer.reason, fmt::format("'{}' is kept because {}", printable(layer.name), layer.reason));
     std::string why;
     for (const auto& [reason, example] : by_reason) why += (why.empty() ? "" : "; ") + example;
-    return Error{ErrorCode::kUnsupported, "int8 applies to no layer: " +
-                                              (why.empty() ? "the model has no Conv, Gemm or MatMul with weights" : why)};
+    return Error{ErrorCode::kUnsupported,
+                 "int8 applies to no layer: " + (why.empty() ? "the model has no Conv, Gemm or MatMul with weights" : why)};
   }
 
   std::vector<EmbeddingTable>::const_iterator table_of(const std::string& lookup) const {
@@ -133,9 +133,8 @@ class Int8Compressor final : public Compressor {
     if (std::erase_if(coverage_.ops, [&](const IntegerOp& op) { return op.layer && op.layer->name == name; }) > 0)
       coverage_.kept.push_back({name, "int8.keep names it"});
     if (std::ranges::find(coverage_.kept, name, &KeptLayer::name) != coverage_.kept.end()) return {};
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format("int8.keep names '{}', but no Conv, Gemm, MatMul or Gather node has that name", printable(name))};
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("int8.keep names '{}', but no Conv, Gemm, MatMul or Gather node has that name", printable(name))};
   }
 
   // 0, 1, 2, 3, 4, 6, 9, 13, ... layers in float, up to all but one, or all where there are tables.
@@ -145,10 +144,9 @@ class Int8Compressor final : public Compressor {
     if (const auto count = task_.settings.number("float-layers")) {
       float_counts_.push_back(static_cast<std::size_t>(*count));
       if (float_counts_[0] <= most) return {};
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("int8.float-layers is {}; it must be below {}, the number of layers that int8 can change",
-                      float_counts_[0], most + 1)};
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("int8.float-layers is {}; it must be below {}, the number of layers that int8 can change",
+                               float_counts_[0], most + 1)};
     }
     for (std::size_t count = 0; count < most; count += std::max<std::size_t>(1, count / 2)) float_counts_.push_back(count);
     float_counts_.push_back(most);

@@ -88,9 +88,10 @@ std::optional<Error> newer_model_error(std::string_view message) {
     const std::string_view found = digits_after(message.substr(at), refusal.before_found);
     const std::string_view limit = digits_after(message.substr(at), refusal.before_limit);
     if (found.empty() || limit.empty()) continue;
-    return with_fix({ErrorCode::kUnsupported, fmt::format("ONNX Runtime is too old for {} {}", refusal.kind, found),
-                     ErrorReason::kMissingFeature},
-                    fmt::format("update Tideline on that machine, or export the model with {} {} or earlier", refusal.kind, limit));
+    return with_fix(
+        {ErrorCode::kUnsupported, fmt::format("ONNX Runtime is too old for {} {}", refusal.kind, found),
+         ErrorReason::kMissingFeature},
+        fmt::format("update Tideline on that machine, or export the model with {} {} or earlier", refusal.kind, limit));
   }
   return std::nullopt;
 }
@@ -100,8 +101,7 @@ std::optional<Error> newer_model_error(std::string_view message) {
 Error error_of(OrtErrorCode ort_code, std::string_view message, std::string_view doing) {
   // Only kernel profiles write files.
   if (contains_any(message, {"Failed to write external initializers", "Protobuf serialization failed"}))
-    return Error{ErrorCode::kOverloaded,
-                 "cannot write the profile's temporary files: set TMPDIR to a folder with free space"};
+    return Error{ErrorCode::kOverloaded, "cannot write the profile's temporary files: set TMPDIR to a folder with free space"};
   if (auto newer = newer_model_error(message)) return with_context(std::move(*newer), std::string(doing) + " the model");
   // "indices element out of data bounds, idx=N must be within the inclusive range [-1,0]"
   if (contains_any(message, {fmt::format("idx={} ", kZeroFeatureIndex)})) return zero_feature_error();

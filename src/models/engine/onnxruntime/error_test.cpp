@@ -8,7 +8,8 @@ namespace tideline::ort {
 namespace {
 
 TEST(OrtError, ANewerModelIsAMissingFeatureWithAFix) {
-  const Error format = error_of(ORT_FAIL, "model.cc:181 Unsupported model IR version: 14, max supported IR version: 13", "loading");
+  const Error format =
+      error_of(ORT_FAIL, "model.cc:181 Unsupported model IR version: 14, max supported IR version: 13", "loading");
   EXPECT_EQ(format.code, ErrorCode::kUnsupported);
   EXPECT_EQ(format.reason, ErrorReason::kMissingFeature);
   EXPECT_EQ(format.fix, "update Tideline on that machine, or export the model with IR version 13 or earlier");

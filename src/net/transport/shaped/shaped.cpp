@@ -76,8 +76,7 @@ class ShapedConnection final : public Connection {
       if (!pushed) return std::move(pushed).error();
       if (!*pushed) {
         shutdown();
-        return Error{ErrorCode::kDeadlineExceeded,
-                     "the shaped link to " + peer() + " was not fast enough for the deadline"};
+        return Error{ErrorCode::kDeadlineExceeded, "the shaped link to " + peer() + " was not fast enough for the deadline"};
       }
       sent_bytes_.fetch_add(size, std::memory_order_relaxed);
     }

@@ -225,8 +225,7 @@ class TcpConnection final : public Connection {
       }
       may_block = false;  // a tick without a byte: from now on poll waits for as long as it takes
       const int timeout = poll_timeout(deadline);
-      if (timeout == 0)
-        return Error{ErrorCode::kDeadlineExceeded, peer_ + " did not respond before the deadline"};
+      if (timeout == 0) return Error{ErrorCode::kDeadlineExceeded, peer_ + " did not respond before the deadline"};
       pollfd wait{socket_.get(), events, 0};
       const int look_ms = static_cast<int>(std::max<std::int64_t>(1, peer_timeout_.count() / 4));
       if (::poll(&wait, 1, timeout < 0 ? look_ms : std::min(timeout, look_ms)) == 0 && host_is_gone()) {
@@ -277,7 +276,9 @@ bool set_option(int socket, int level, int name, const Value& value) {
 }  // namespace
 
 Error error_of(int number, const std::string& what) {
-  const std::string text = what + ": " + (number == EMFILE ? open_file_limit_text() : std::strerror(number));
+  const auto error = [&](ErrorCode code, ErrorReason reason = {}) {
+    return with_context({code, number == EMFILE ? open_file_limit_text() : std::strerror(number), reason}, what);
+  };
   switch (number) {
     case ECONNREFUSED:
     case ECONNRESET:
@@ -288,15 +289,15 @@ Error error_of(int number, const std::string& what) {
     case EHOSTUNREACH:
     case ENETUNREACH:
     case EHOSTDOWN:
-    case ENETDOWN: return {ErrorCode::kDisconnected, text};
+    case ENETDOWN: return error(ErrorCode::kDisconnected);
     case EADDRINUSE:
     case EADDRNOTAVAIL:
-    case EACCES: return {ErrorCode::kInvalidArgument, text};
-    case EMFILE: return {ErrorCode::kOverloaded, text, ErrorReason::kOpenFileLimit};
+    case EACCES: return error(ErrorCode::kInvalidArgument);
+    case EMFILE: return error(ErrorCode::kOverloaded, ErrorReason::kOpenFileLimit);
     case ENFILE:
     case ENOBUFS:
-    case ENOMEM: return {ErrorCode::kOverloaded, text};
-    default: return {ErrorCode::kInternal, text};
+    case ENOMEM: return error(ErrorCode::kOverloaded);
+    default: return error(ErrorCode::kInternal);
   }
 }
 

@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/base/error_reason.h"
 #include "core/platform/open_files.h"
 #include "net/transport/tcp/socket.h"
 
@@ -53,14 +54,15 @@ std::optional<std::size_t> wait(const std::vector<Attempt>& attempts, SteadyTime
 
 Error failure(const std::vector<Attempt>& attempts, const Address& host, std::optional<Error> reason) {
   const std::string what = "connecting to " + to_string(host);
-  if (attempts.empty()) return reason.value_or(Error{ErrorCode::kNotFound, to_string(host) + " has no address"});
+  if (attempts.empty())
+    return reason.value_or(Error{ErrorCode::kNotFound, to_string(host) + " has no address", ErrorReason::kWrongAddress});
   if (!reason) reason = error_of(*attempts.front().error, what);
   if (attempts.size() == 1 || attempts.front().error == EMFILE) return *reason;
-  std::string text = what + ":";
+  std::string text;
   for (const Attempt& attempt : attempts)
-    text += (&attempt == &attempts.front() ? " " : "; ") + to_string(numeric(*attempt.address)) + ": " +
+    text += (&attempt == &attempts.front() ? "" : "; ") + to_string(numeric(*attempt.address)) + ": " +
             (attempt.error ? std::strerror(*attempt.error) : "no response");
-  return {reason->code, std::move(text), reason->reason};
+  return with_context({reason->code, std::move(text), reason->reason}, what);
 }
 
 }  // namespace
@@ -92,7 +94,7 @@ Result<Descriptor> dial(const std::vector<SocketAddress>& addresses, const Addre
   while (true) {
     const SteadyTime now = Clock::now();
     const bool any_tries = std::any_of(attempts.begin(), attempts.end(), [](const Attempt& each) { return !each.error; });
-    if (cancel != nullptr && cancel->cancelled()) return Error{ErrorCode::kCancelled, what + ": interrupted"};
+    if (cancel != nullptr && cancel->cancelled()) return with_context({ErrorCode::kCancelled, "interrupted"}, what);
     const bool has_next = attempts.size() < addresses.size();
     if (has_next && (!any_tries || now >= next_at)) {
       Attempt& attempt = attempts.emplace_back(Attempt{&addresses[attempts.size()], {}, {}});
@@ -102,7 +104,7 @@ Result<Descriptor> dial(const std::vector<SocketAddress>& addresses, const Addre
     }
     if (!any_tries) return failure(attempts, host, std::nullopt);
     if (now >= deadline)
-      return failure(attempts, host, Error{ErrorCode::kDeadlineExceeded, what + ": no response before the deadline"});
+      return failure(attempts, host, with_context({ErrorCode::kDeadlineExceeded, "no response before the deadline"}, what));
     SteadyTime until = has_next ? std::min(deadline, next_at) : deadline;
     if (cancel != nullptr) until = std::min(until, now + kCancelTick);
     const auto ready = wait(attempts, until);

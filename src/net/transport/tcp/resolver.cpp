@@ -9,6 +9,7 @@
 #include <system_error>
 #include <thread>
 
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 
 namespace tideline::tcp {
@@ -67,8 +68,8 @@ Result<std::vector<SocketAddress>> resolve(const Address& address, bool passive,
   const std::string host = "the host of " + to_string(address);
   if (lookups_under_way.fetch_add(1) >= limits::kResolverThreadsMax) {
     --lookups_under_way;
-    return Error{ErrorCode::kOverloaded, host + " cannot be resolved: " +
-                                             std::to_string(limits::kResolverThreadsMax) + " lookups are already in progress"};
+    return Error{ErrorCode::kOverloaded, host + " cannot be resolved: " + std::to_string(limits::kResolverThreadsMax) +
+                                             " lookups are already in progress"};
   }
   try {
     std::thread([question] {
@@ -100,7 +101,8 @@ Result<std::vector<SocketAddress>> resolve(const Address& address, bool passive,
     return Error{ErrorCode::kDeadlineExceeded, "could not resolve " + host + " before the deadline"};
   }
   if (question->answer->error != 0)
-    return Error{ErrorCode::kNotFound, host + " is not known: " + ::gai_strerror(question->answer->error)};
+    return Error{ErrorCode::kNotFound, host + " is not known: " + ::gai_strerror(question->answer->error),
+                 ErrorReason::kWrongAddress};
   return std::move(question->answer->addresses);
 }
 

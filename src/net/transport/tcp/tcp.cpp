@@ -44,8 +44,7 @@ class TcpListener final : public Listener {
       // Waits first: without a free descriptor, accept4 fails whether or not somebody waits.
       const int timeout = tcp::poll_timeout(deadline);
       const int listening = wait_for_caller(timeout);
-      if (listening < 0 && timeout == 0)
-        return Error{ErrorCode::kDeadlineExceeded, "no client connected before the deadline"};
+      if (listening < 0 && timeout == 0) return Error{ErrorCode::kDeadlineExceeded, "no client connected before the deadline"};
       if (listening < 0) continue;
       SocketAddress from;
       from.size = sizeof(from.storage);
@@ -53,8 +52,8 @@ class TcpListener final : public Listener {
       if (is_reserved_descriptor(socket.get())) return error_of(EMFILE, "a connection was refused at " + to_string(address_));
       if (socket) {
         if (open_->load() >= options_.connections_max) {
-          return Error{ErrorCode::kOverloaded, std::to_string(options_.connections_max) +
-                                                   " connections are open, the limit; one more was refused"};
+          return Error{ErrorCode::kOverloaded,
+                       std::to_string(options_.connections_max) + " connections are open, the limit; one more was refused"};
         }
         auto connection = tcp::make_connection(std::move(socket), to_string(tcp::numeric(from)), options_, tcp::OpenCount(open_));
         // It may have been reset since; that is no reason to stop accepting.

@@ -28,7 +28,7 @@ Status TlsConnection::handshake(SteadyTime deadline) {
     const bool is_first = inner_->counters().received_bytes == 0;
     auto got = inner_->receive_some(session_.input_space(), deadline);
     if (!got && is_first && side_ == trust::Side::kClient && got.error().code == ErrorCode::kDisconnected)
-      got = Error{ErrorCode::kDisconnected, got.error().message + " before the TLS handshake; releases before 0.4.0 have no TLS"};
+      got = Error{ErrorCode::kDisconnected, got.error().message + " before the TLS handshake"};
     if (!got) return std::move(got).error();
     if (is_first) TIDELINE_CHECK_OK(check_first_byte(session_.input_space().front(), deadline));
     session_.add_input(*got);
@@ -39,14 +39,12 @@ Status TlsConnection::check_first_byte(std::byte first, SteadyTime deadline) {
   if (first == kHandshakeRecord || first == kAlertRecord) return {};
   if (first != kPlainHello) return Error{ErrorCode::kUnauthenticated, fmt::format("{} does not speak TLS", peer())};
   if (side_ == trust::Side::kClient)
-    return Error{ErrorCode::kUnauthenticated, fmt::format("{} does not use TLS; start that node with --trust", peer())};
-  // A refusal in the plain protocol, which every release can show.
-  wire::Hello refusal;
-  refusal.role = wire::Role::kNode;
-  refusal.status = static_cast<std::uint16_t>(ErrorCode::kUnauthenticated);
-  refusal.name = credentials_->identity().name;
-  refusal.message = "it requires TLS; use --trust FOLDER with a certificate of its authority";
-  TIDELINE_TRY(const auto bytes, wire::encode_hello(refusal));
+    return with_fix({ErrorCode::kUnauthenticated, fmt::format("{} does not use TLS", peer())}, "start that node with --trust");
+  // A refusal in the plain protocol.
+  const Error refusal =
+      with_fix({ErrorCode::kUnauthenticated, "it requires TLS"}, "use --trust FOLDER with a certificate of its authority");
+  TIDELINE_TRY(const auto bytes,
+               wire::encode_refusal({.role = wire::Role::kNode, .name = credentials_->identity().name}, refusal));
   const std::span<const std::byte> piece(bytes);
   (void)inner_->send({&piece, 1}, deadline);
   return Error{ErrorCode::kUnauthenticated, fmt::format("{} is not accepted: it connected without --trust", peer())};

@@ -150,8 +150,8 @@ void Session::close() {
 Status Session::review(const std::shared_ptr<const trust::Policy>& policy) {
   // The peer cannot tell an expiry from a renewal, because it sees our certificate only in the handshake.
   if (const auto& own = policy->identity(); own && began_ <= own->not_after && trust::wall_now() > own->not_after) {
-    failure_ = Error{ErrorCode::kDisconnected, fmt::format("closed the connection to {}: our certificate expired on {}",
-                                                           address_, trust::format_time(own->not_after))};
+    failure_ = Error{ErrorCode::kDisconnected, fmt::format("closed the connection to {}: our certificate expired on {}", address_,
+                                                           trust::format_time(own->not_after))};
     return *failure_;
   }
   if (peer_.chain.empty() || reviewed_.lock() == policy) return {};
@@ -176,8 +176,7 @@ Error Session::explain(int kind) const {
   const auto rejected = [&](std::string_view why) {
     return Error{ErrorCode::kUnauthenticated, fmt::format("{} is not accepted: {}", address_, why)};
   };
-  if (kind == SSL_ERROR_ZERO_RETURN)
-    return {ErrorCode::kDisconnected, fmt::format("{} closed the connection", address_)};
+  if (kind == SSL_ERROR_ZERO_RETURN) return {ErrorCode::kDisconnected, fmt::format("{} closed the connection", address_)};
   if (!peer_.verdict.reason.empty()) return with_fix(rejected(peer_.verdict.reason), peer_.verdict.fix);
   if (const auto [why, fix] = rejection_of(reason - SSL_AD_REASON_OFFSET); !why.empty())
     return with_fix({ErrorCode::kUnauthenticated, fmt::format("{} refused the connection: {}", address_, why)}, fix);

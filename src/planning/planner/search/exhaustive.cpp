@@ -87,10 +87,9 @@ Result<Solution> solve_exhaustive(const Problem& problem, const SolveContext& co
   const std::uint64_t placements_max = std::min(limits::kExhaustivePlacementsMax, limits::kExhaustiveVisitsMax / work + 1);
   const Error too_many{
       ErrorCode::kUnsupported,
-      fmt::format(
-          "exhaustive tries at most {} placements of {} blocks at {} positions, and there are more: use --planner {}",
-          placements_max, problem.blocks, problem.places.size(),
-          problem.edges ? "min-cut" : (problem.may_come_back ? "route" : "aaiot"))};
+      fmt::format("exhaustive tries at most {} placements of {} blocks at {} positions, and there are more: use --planner {}",
+                  placements_max, problem.blocks, problem.places.size(),
+                  problem.edges ? "min-cut" : (problem.may_come_back ? "route" : "aaiot"))};
   const auto is_too_many = [&](bool may_come_back) {
     return !problem.edges && count_placements(problem, may_come_back) > static_cast<double>(placements_max);
   };

@@ -338,9 +338,8 @@ class LineParts final : public PartProblem {
 
 Result<GraphPeriod> least_period(const PartProblem& problem, const GraphPeriodOptions& options) {
   if (problem.graph().ops > limits::kGraphPeriodOpsMax)
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("the period of a graph is planned for at most {} ops, this one has {}",
-                             limits::kGraphPeriodOpsMax, problem.graph().ops)};
+    return Error{ErrorCode::kUnsupported, fmt::format("the period of a graph is planned for at most {} ops, this one has {}",
+                                                      limits::kGraphPeriodOpsMax, problem.graph().ops)};
   GraphPeriod answer;
   // Nothing but free ops.
   if (problem.graph().ops == 0 && problem.layers() > 0) {

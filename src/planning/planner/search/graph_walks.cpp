@@ -154,9 +154,8 @@ Status each_placement(const Table& table, const Question& question, std::size_t 
       std::vector<std::size_t> code(*std::max_element(position.begin(), position.end()), 0);
       for (std::size_t hop = 0;; ++code[hop]) {
         if (++tried > most)
-          return Error{
-              ErrorCode::kUnsupported,
-              fmt::format("at most {} placements of a graph of ops are tried one by one, and this one has more", most)};
+          return Error{ErrorCode::kUnsupported,
+                       fmt::format("at most {} placements of a graph of ops are tried one by one, and this one has more", most)};
         if (tried % 1024 == 0 && cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
         std::vector<std::uint32_t> codecs;
         for (std::size_t i = 0; i < code.size(); ++i) codecs.push_back(codes[i][code[i]].codec);
@@ -287,9 +286,8 @@ Result<WalkPlan> plan_graph(const Table& table, const Question& question, std::s
   if (planner == "exhaustive") return exhaustive_graph(table, question, cancel);
   const std::string_view own = is_period ? "down-sets" : "min-cut";
   if (planner != "auto" && planner != own)
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("'{}' does not plan a graph of ops for {}: use auto, {} or exhaustive", printable(planner),
-                             to_string(question.objective), own)};
+    return Error{ErrorCode::kUnsupported, fmt::format("'{}' does not plan a graph of ops for {}: use auto, {} or exhaustive",
+                                                      printable(planner), to_string(question.objective), own)};
   const GraphRoutes routes = graph_routes(table, limits::kGraphRoutesMax);
   auto plan = is_period ? plan_period(table, question, routes, cancel) : plan_sum(table, question, routes, cancel);
   if (!plan) return plan.error();

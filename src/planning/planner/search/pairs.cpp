@@ -50,9 +50,9 @@ Result<std::vector<PairCut>> search_pairs(const Problem& problem, const CancelTo
     return Error{ErrorCode::kUnsupported, "the best cut for each pair of nodes is available only for a chain of blocks"};
   const auto places = static_cast<std::uint32_t>(problem.places.size());
   if (static_cast<double>(places) * places * static_cast<double>(problem.blocks) > limits::kPairStepsMax)
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("the best cut for each pair of nodes takes too long for {} blocks at {} positions",
-                             problem.blocks, places)};
+    return Error{
+        ErrorCode::kUnsupported,
+        fmt::format("the best cut for each pair of nodes takes too long for {} blocks at {} positions", problem.blocks, places)};
   const SegmentTimes times(problem);
   std::vector<PairCut> best(problem.nodes * problem.nodes);
   for (std::uint32_t first = 0; first < places; ++first) {

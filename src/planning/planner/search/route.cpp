@@ -128,15 +128,13 @@ bool is_short_enough(const Problem& problem, std::span<const std::uint32_t> plac
 // The three searches one after the other, each only where the one before has no answer that is possible.
 Result<Solution> solve(const Problem& problem, std::size_t segments_min, std::string_view name, const CancelToken& cancel) {
   if (problem.edges)
-    return Error{
-        ErrorCode::kUnsupported,
-        fmt::format("{} takes a chain of blocks, and the edges of this table are a graph: use --planner min-cut", name)};
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("{} takes a chain of blocks, and the edges of this table are a graph: use --planner min-cut", name)};
   const std::size_t layers = segments_min > 1 ? 3 : 1;
   const std::size_t states = (problem.blocks + 1) * problem.places.size() * layers;
   if (states > limits::kRouteStatesMax)
-    return Error{ErrorCode::kUnsupported,
-                 fmt::format("{} takes at most {} states, and {} blocks at {} positions have {}", name,
-                             limits::kRouteStatesMax, problem.blocks, problem.places.size(), states)};
+    return Error{ErrorCode::kUnsupported, fmt::format("{} takes at most {} states, and {} blocks at {} positions have {}", name,
+                                                      limits::kRouteStatesMax, problem.blocks, problem.places.size(), states)};
   const auto is_possible = [&](const Solution& solution) {
     return fits_memory(problem, solution.places) && is_short_enough(problem, solution.places);
   };

@@ -86,9 +86,8 @@ Result<std::unique_ptr<Compressor>> prepare_prune(const Task& task) {
   }
   TIDELINE_TRY(ChannelPruner pruner, ChannelPruner::prepare(task));
   if (task.settings.number("amount") > pruner.reach())
-    return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("prune.amount can be at most {:g} for the channels of this model",
-                             std::floor(1000 * pruner.reach()) / 1000)};
+    return Error{ErrorCode::kInvalidArgument, fmt::format("prune.amount can be at most {:g} for the channels of this model",
+                                                          std::floor(1000 * pruner.reach()) / 1000)};
   return std::unique_ptr<Compressor>(std::make_unique<ChannelCompressor>(task, std::move(pruner)));
 }
 

@@ -81,8 +81,7 @@ Result<SparseModel> sparse_model(const Task& task) {
   sparse.layers.unsupported = std::move(all.unsupported);
   for (Layer& layer : all.found) {
     if (!all_finite(floats_of(*find_initializer(sparse.model.graph(), layer.weight))))
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("the weights of '{}' are not finite", printable(layer.name))};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("the weights of '{}' are not finite", printable(layer.name))};
     if (layer.weights() < kSparseWeightsMin)
       sparse.layers.unsupported.push_back({layer.name, "it is smaller than a decoder for its weights"});
     else
@@ -100,8 +99,7 @@ Result<std::vector<InputStatistics>> input_statistics(const SparseModel& sparse,
                                                                   {task.samples, kPatches, task.seed}, task.control));
   std::vector<InputStatistics> all;
   for (const Matrix& rows : patches) {
-    if (!all_finite(rows.values))
-      return Error{ErrorCode::kInvalidArgument, "a layer's input is not finite on the samples"};
+    if (!all_finite(rows.values)) return Error{ErrorCode::kInvalidArgument, "a layer's input is not finite on the samples"};
     InputStatistics& inputs =
         all.emplace_back(InputStatistics{std::vector<double>(rows.columns), std::vector<double>(rows.columns)});
     const auto count = static_cast<double>(rows.rows);

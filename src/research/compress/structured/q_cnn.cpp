@@ -140,8 +140,7 @@ class QCnn final : public Compressor {
     const bool wants_tables = task_.settings.text("tables") == "on";
     const auto uses_tables = [&](const Layer& layer) { return wants_tables && layer.kind != Layer::Kind::kConv; };
     if (wants_tables && std::ranges::none_of(selection.layers, uses_tables))
-      return Error{ErrorCode::kInvalidArgument,
-                   "q-cnn.tables=on needs a fully connected layer, and none is quantised"};
+      return Error{ErrorCode::kInvalidArgument, "q-cnn.tables=on needs a fully connected layer, and none is quantised"};
     Candidate candidate{.onnx = {},
                         .setting = fmt::format("dimension {}, {} bits", size.dimension, size.bits),
                         .changed_layers = selection.layers.size(),

@@ -19,8 +19,7 @@ Result<SelectedLayers> select_layers(const Task& task, std::string_view method, 
       continue;
     }
     if (!all_finite(floats_of(*find_initializer(selection.model.graph(), layer.weight))))
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("layer '{}' has weights that are not finite", printable(layer.name))};
+      return Error{ErrorCode::kInvalidArgument, fmt::format("layer '{}' has weights that are not finite", printable(layer.name))};
     selection.layers.push_back(layer);
   }
   if (!selection.layers.empty()) return selection;

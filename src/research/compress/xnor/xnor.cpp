@@ -81,8 +81,7 @@ class XnorCompressor final : public Compressor {
     choose_layers();
     if (chosen_.empty())
       return Error{ErrorCode::kUnsupported,
-                   fmt::format("xnor can binarise none of the {} layers; the first and last always stay in float",
-                               kept_.size())};
+                   fmt::format("xnor can binarise none of the {} layers; the first and last always stay in float", kept_.size())};
     if (const std::optional<double> count = task_.settings.number("layers")) {
       if (*count > static_cast<double>(chosen_.size()))
         return Error{ErrorCode::kInvalidArgument,

@@ -79,8 +79,7 @@ Status check(const QueueingOptions& options) {
   if (!(options.cloud_gflop_s > 0) || !std::isfinite(options.cloud_gflop_s))
     return Error{ErrorCode::kInvalidArgument, "the cloud needs a speed above 0 (--cloud-gflops)"};
   if (!(options.late_share >= 1e-6 && options.late_share <= 0.5))
-    return Error{ErrorCode::kInvalidArgument,
-                 "the share of late requests must be from 0.000001 to 0.5 (--late-share)"};
+    return Error{ErrorCode::kInvalidArgument, "the share of late requests must be from 0.000001 to 0.5 (--late-share)"};
   return {};
 }
 

@@ -120,8 +120,7 @@ Result<Solution> solve_aaiot(const Problem& problem, const SolveContext& context
     return Error{ErrorCode::kUnsupported,
                  "aaiot solves chains only, and the edges of this table are a graph: use --planner min-cut"};
   if (!problem.is_chain())
-    return Error{ErrorCode::kUnsupported,
-                 "aaiot goes along a chain of nodes, and this cluster is a graph: use --planner route"};
+    return Error{ErrorCode::kUnsupported, "aaiot goes along a chain of nodes, and this cluster is a graph: use --planner route"};
   if (!problem.home_ms.empty())
     return Error{ErrorCode::kUnsupported,
                  "aaiot returns the result to the source, but its destination is elsewhere: use --planner route"};
