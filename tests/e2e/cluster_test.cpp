@@ -280,9 +280,8 @@ TEST_F(ClusterTest, AWrongHashIsRefusedAndForgotten) {
   // And bytes that are what they claim, but no segment, are kept and never run.
   const Sha256 right = sha256(bytes);
   need(camera->push_segment(right, bytes, 0, CancelToken(), [](std::uint64_t) {}), "push");
-  const auto installed =
-      camera->install({.epoch = 1, .stage = 0, .stages = 1, .segment = right, .inputs = {"input"}, .outputs = {"output"}},
-                      uncancellable(deadline_in(kTimeout)));
+  const auto installed = camera->install({1, {{.segment = right, .inputs = {"input"}, .outputs = {"output"}}}},
+                                         uncancellable(deadline_in(kTimeout)));
   ASSERT_FALSE(installed);
   EXPECT_EQ(installed.error().code, ErrorCode::kCorrupt) << installed.error().message;
 }

@@ -359,9 +359,10 @@ void expect_round_trip(const Message& message) {
 }
 
 TEST(Video, AQuantiserIsInRange) {
-  for (const std::uint8_t valid : {0, 10, 51}) expect_round_trip(wire::Run{.quantiser = valid});
+  for (const std::uint8_t valid : std::vector<std::uint8_t>{0, 10, 51}) expect_round_trip(wire::Run{.quantiser = valid});
   std::vector<std::byte> bytes;
-  for (const std::uint8_t invalid : {9, 52}) EXPECT_FALSE(encode(wire::Run{.quantiser = invalid}, bytes)) << invalid;
+  for (const std::uint8_t invalid : std::vector<std::uint8_t>{9, 52})
+    EXPECT_FALSE(encode(wire::Run{.quantiser = invalid}, bytes)) << invalid;
 }
 
 TEST(Urgency, NeedsADeadlineToDrop) {

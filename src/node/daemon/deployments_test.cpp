@@ -154,8 +154,8 @@ TEST_F(DeploymentsTest, ASegmentInUseIsNotDropped) {
   std::thread running([&] { EXPECT_TRUE(first.run(views(), {.timeout = 60s})); });
   ASSERT_TRUE(soon([&] { return gate_.inside() == 1; }));
   Plan other = all_on("camera");
-  other.stages[0].segments = {{.node = "camera", .first_block = 0, .last_block = last - 1},
-                              {.node = "gateway", .first_block = last, .last_block = last}};
+  other.segments = {{.node = "camera", .first_block = 0, .last_block = last - 1},
+                    {.node = "gateway", .first_block = last, .last_block = last}};
   std::atomic<bool> installed{false};
   std::thread installing([&] { installed = deploy(second, other).has_value(); });
   std::this_thread::sleep_for(100ms);  // it could go wrong meanwhile

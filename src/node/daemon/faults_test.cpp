@@ -219,8 +219,8 @@ TEST_F(FaultsTest, MalformedMessagesAreAnsweredAndTheConnectionGoesOn) {
     const std::span<const std::byte> piece(bytes);
     return to.channel().connection().send({&piece, 1}, deadline_in(5s));
   };
-  for (const auto type : {wire::FrameType::kRun, wire::FrameType::kPutSegment, wire::FrameType::kInstall, wire::FrameType::kPing,
-                          wire::FrameType::kHasSegments, wire::FrameType::kUninstall}) {
+  for (const auto type : {wire::FrameType::kRun, wire::FrameType::kPutSegment, wire::FrameType::kInstallProgram,
+                          wire::FrameType::kPing, wire::FrameType::kHasSegments, wire::FrameType::kUninstall}) {
     ASSERT_TRUE(send_meta(data, type, 5, 100));
     const auto refused = data.receive<wire::RunResult>();
     ASSERT_FALSE(refused);

@@ -3,7 +3,6 @@
 #include <fstream>
 
 #include "core/image/encode.h"
-#include "net/wire/stream_list.h"
 #include "node/daemon/tls_nodes_fixture.h"
 #include "node/streams/streams.h"
 
@@ -82,7 +81,7 @@ class StreamOwners : public TlsNodesTest {
   wire::StreamNews::Stream read(const std::string& name, std::uint64_t run = 0, std::uint64_t done = 0) {
     return ask(name, wire::ReadStreams{.patience_ms = 0, .streams = {{id_, run, done}}})->streams.at(0);
   }
-  std::size_t listed(const std::string& name) { return ask(name, wire::list_request(true))->listed.size(); }
+  std::size_t listed(const std::string& name) { return ask(name, {.streams = {}, .wants_list = true})->listed.size(); }
   bool has_results(const std::string& name) {
     return soon([&] { return std::ranges::any_of(read(name).answers, [](const auto& result) { return result.failed == 0; }); });
   }
@@ -92,7 +91,6 @@ class StreamOwners : public TlsNodesTest {
     const wire::StreamNews::Stream before = read(owner);
     EXPECT_FALSE(read(other, before.run, before.answers.back().number).exists);
     EXPECT_EQ(listed(other), 0U);
-    EXPECT_TRUE(ask(other, wire::list_request(false))->streams.empty());
     EXPECT_TRUE(fails_with(ask(other, wire::EndStream{.id = id_}), ErrorCode::kPermissionDenied, "another identity"));
     EXPECT_TRUE(fails_with(ask(other, request()), ErrorCode::kPermissionDenied, "another identity"));
     EXPECT_EQ(listed(owner), 1U);
@@ -131,7 +129,7 @@ TEST_F(StreamOwners, OnlyTheNodesOwnCertificateListsAndEndsEveryStream) {
                                      .on_behalf_of = originator},
                                     uncancellable(later()));
     ASSERT_TRUE(peer) << peer.error().message;
-    EXPECT_TRUE((*peer)->read_streams(wire::list_request(true), uncancellable(later()))->news.listed.empty())
+    EXPECT_TRUE((*peer)->read_streams({.streams = {}, .wants_list = true}, uncancellable(later()))->news.listed.empty())
         << name << originator;
     EXPECT_TRUE(
         fails_with((*peer)->end_stream({.id = id_}, uncancellable(later())), ErrorCode::kPermissionDenied, "another identity"));
@@ -145,9 +143,9 @@ TEST_F(StreamOwners, OnlyTheNodesOwnCertificateListsAndEndsEveryStream) {
 
   const auto ask_as_operator = [&](const auto& message) { return connect(own, 0).template ask<wire::StreamNews>(1, message); };
   EXPECT_FALSE(ask_as_operator(wire::ReadStreams{.patience_ms = 0, .streams = {{id_, 0, 0}}})->streams.at(0).exists);
-  EXPECT_FALSE(ask_as_operator(wire::list_request(true))->listed.at(0).is_paused);
+  EXPECT_FALSE(ask_as_operator({.streams = {}, .wants_list = true})->listed.at(0).is_paused);
   ASSERT_TRUE(ask_as_operator(wire::EndStream{.id = id_, .keeps_answers = true}));
-  EXPECT_TRUE(ask_as_operator(wire::list_request(true))->listed.at(0).is_paused);
+  EXPECT_TRUE(ask_as_operator({.streams = {}, .wants_list = true})->listed.at(0).is_paused);
   EXPECT_FALSE(read("bob").exists);
   ASSERT_TRUE(ask_as_operator(wire::EndStream{.id = id_}));
   EXPECT_TRUE(ask("bob", request()));

@@ -8,7 +8,6 @@
 
 #include "core/image/encode.h"
 #include "models/load/unsplit.h"
-#include "net/wire/stream_list.h"
 #include "node/daemon/nodes_fixture.h"
 #include "runtime/camera/picture_head.h"
 #include "runtime/camera/video_group.h"
@@ -352,7 +351,7 @@ TEST_F(StreamsTest, AStreamFallsBackAndReturnsWithoutAFailedRequest) {
   ASSERT_TRUE(results_come_from("gateway"));
   EXPECT_TRUE(streams_
                   ->read(
-                      wire::list_request(true), [] { return true; }, "")
+                      {.streams = {}, .wants_list = true}, [] { return true; }, "")
                   .news.listed.at(0)
                   .is_on_fallback);
   start(2);
