@@ -41,7 +41,6 @@ void repair(std::span<std::byte> bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
-  const wire::Hello hello{.role = wire::Role::kNode, .name = "peer"};
   std::vector<std::byte> bytes(reinterpret_cast<const std::byte*>(data) + 1, reinterpret_cast<const std::byte*>(data) + size);
   if ((data[0] & 1) != 0) repair(bytes);
 
@@ -57,7 +56,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   });
 
   Channel channel(std::make_unique<Stranger>(bytes, (data[0] & 2) != 0 ? 1 + data[0] / 4U : bytes.size()));
-  if (!channel.welcome(hello, hello, nullptr, kNoDeadline)) std::abort();
   while (true) {
     (void)channel.has_frame();
     const auto frame = channel.receive(kNoDeadline);

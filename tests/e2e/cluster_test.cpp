@@ -323,7 +323,7 @@ TEST_F(ClusterTest, BadFramesEndOneConnectionAndNothingElse) {
       ASSERT_EQ(said.size() > wire::kHelloBytes, greeted) << said.size();
       if (greeted) {
         EXPECT_EQ(said.substr(0, 8), "TIDELINE");
-        EXPECT_EQ(said.substr(wire::kHelloBytes, 4), "TLF1");
+        EXPECT_EQ(said[wire::kHelloBytes], '\xa3') << "a compact CREDIT";
       }
     }
     expect_right(need(client_->run(network_.views(), {.timeout = kTimeout}), "run"));

@@ -91,7 +91,7 @@ class Sites(Commands):
         doctor = self.start(BINARY, "doctor", "home", "--no-links", "-o", "json")
         with coordinator.accept()[0] as request:
             request.recv(4096)
-            request.sendall(json.dumps({"ok": True, "result": {"tasks": tasks}}).encode() + b"\n")
+            request.sendall(json.dumps({"ok": True, "protocol": 2, "result": {"tasks": tasks}}).encode() + b"\n")
         findings = json.loads(doctor.communicate(timeout=TIMEOUT_S)[0])["findings"]
         self.assertEqual([finding["message"] for finding in findings if finding["check"] == "task"],
                          ["3 of 200 requests so far were late or dropped"])

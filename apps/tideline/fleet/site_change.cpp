@@ -9,6 +9,7 @@
 
 #include "control/coordinator/control.h"
 #include "control/watch/site_editor.h"
+#include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/descriptor.h"
@@ -102,6 +103,13 @@ Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, co
   if (!is_committed) return with_context(cause, "the site stays as it was");
   TIDELINE_CHECK_OK(site::FolderEdit::recover(edit.folder()));
   return with_context(cause, "the change is checked and saved, but the site has not confirmed that it runs it");
+}
+
+Status check_coordinator_version(const Context& context, const std::string& folder) {
+  const auto line = ask_local(site::path_in(folder, site::kFleetFile) + ".sock", fleet::write_control({}),
+                              limits::kControlAnswerBytesMax, deadline_in(limits::kTransferTimeout), context.interrupted);
+  const auto reply = line ? fleet::parse_answer(*line) : line;
+  return !reply && reply.error().reason == ErrorReason::kOtherVersion ? reply.error() : Status();
 }
 
 Result<bool> remove_site_task(const Context& context, const std::string& folder, const std::string& task,

@@ -32,4 +32,7 @@ Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, co
 Result<bool> remove_site_task(const Context& context, const std::string& folder, const std::string& task,
                               const std::string& socket);
 
+// An error only if the running site speaks another protocol.
+Status check_coordinator_version(const Context& context, const std::string& folder);
+
 }  // namespace tideline::app

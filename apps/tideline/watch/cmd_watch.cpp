@@ -628,6 +628,7 @@ Status change_site(Context& context, WatchArguments arguments) {
     TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
     // It is repeated to see the address again.
     if (arguments.opens_to_phone) return {};
+    TIDELINE_CHECK_OK(check_coordinator_version(context, folder));
     return Error{ErrorCode::kOverloaded,
                  fmt::format("the site is already running, with these settings; `tideline fleet down {}` stops it",
                              suggested_word(folder))};

@@ -59,8 +59,9 @@ FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec,
     if (found && needs_all)
       for (const SiteProfile& each : *found)
         if (each.error && is_denial(each.error->code)) return *each.error;
+    std::set<std::string> noted;  // The nodes behind a gateway repeat its error.
     const auto leave_out = [&](const Error& why) {
-      caller.note(printable(why.message, 800) + "; profiling this host instead");
+      if (noted.insert(why.message).second) caller.note(printable(why.message, 800) + "; profiling this host instead");
       if (is_incomplete != nullptr) *is_incomplete = true;
     };
     if (!found) {

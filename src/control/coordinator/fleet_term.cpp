@@ -32,7 +32,6 @@ wire::FleetClaim FleetTerm::claim() const {
 }
 
 Status FleetTerm::renew(const std::string& node, Peer& peer, const Patience& patience) {
-  if (!peer.hosts_streams()) return {};
   std::unique_lock lock(mutex_);
   // Each round has a higher term than the one before, and `patience` bounds them all.
   while (!superseded_) {
@@ -66,7 +65,6 @@ Status FleetTerm::renew(const std::string& node, Peer& peer, const Patience& pat
 Result<std::optional<wire::FleetClaim>> FleetTerm::claim_for(const std::string& node, Peer& peer, const Patience& patience) {
   std::unique_lock lock(mutex_);
   if (superseded_) return *superseded_;
-  if (!peer.hosts_streams()) return std::optional<wire::FleetClaim>();
   if (!accepted_by_.contains(node)) {
     lock.unlock();
     TIDELINE_CHECK_OK(renew(node, peer, patience));

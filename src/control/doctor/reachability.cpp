@@ -33,22 +33,28 @@ void add_plain_node(Examination& examination, const Node& node) {
                               node.name));
 }
 
-void add_denial(Examination& examination, const Node& node, const Error& error) {
+// The error of a direct connection without its fix, for which a finding has its own field.
+std::string at_address(const Node& node, const Error& error) {
+  return fmt::format("cannot {} node '{}' at {}: {}", is_denial(error.code) ? "use" : "reach", node.name,
+                     to_string(Address{node.host, node.port}), cause_of(error));
+}
+
+void add_denial(Examination& examination, const Node& node, const Error& error, const std::string& message) {
   if (!examination.is_own_certificate_valid)
-    return examination.add(Severity::kDenied, Check::kCertificate, node.name, cause_of(error),
+    return examination.add(Severity::kDenied, Check::kCertificate, node.name, message,
                            "correct the certificate of this machine first");
   if (error.reason == ErrorReason::kWrongCertificate)
-    return examination.add(Severity::kDenied, Check::kCertificate, node.name, cause_of(error),
+    return examination.add(Severity::kDenied, Check::kCertificate, node.name, message,
                            fmt::format("correct its address in the cluster file, or give it its own certificate: `tideline trust "
                                        "issue DIR {} --role node --out FOLDER`",
                                        node.name));
-  examination.add_error(
-      Severity::kDenied, Check::kCertificate, node.name, error,
-      examination.options.credentials
-          ? fmt::format("compare `tideline trust show FOLDER` here and on '{0}': both need the same authority and "
-                        "a correct clock, and its certificate needs the name '{0}' and the role node",
-                        node.name)
-          : "pass --trust FOLDER");
+  if (!error.fix.empty()) return examination.add(Severity::kDenied, Check::kCertificate, node.name, message, error.fix);
+  examination.add(Severity::kDenied, Check::kCertificate, node.name, message,
+                  examination.options.credentials
+                      ? fmt::format("compare `tideline trust show FOLDER` here and on '{0}': both need the same authority and "
+                                    "a correct clock, and its certificate needs the name '{0}' and the role node",
+                                    node.name)
+                      : "pass --trust FOLDER");
 }
 
 std::string fix_for_silent(const Node& node, const Error& error, bool has_tls) {
@@ -74,20 +80,21 @@ void check_node(Examination& examination, std::size_t index, bool is_plain) {
     return examination.add(
         Severity::kNote, Check::kReachability, node.name,
         fmt::format("responds only through '{}' ({})", examination.from(cluster.links[seen.route.back()]).name,
-                    cause_of(*seen.direct_error)),
+                    at_address(node, *seen.direct_error)),
         "none for a split model. To read cameras, run tiles or train on it, give it an address that this machine reaches");
   const Error error = examination.report.survey.error(cluster, index);
   for (const Error* const each : {&error, &*seen.direct_error})
     if (each->reason == ErrorReason::kOtherVersion)
       return examination.add_error(Severity::kUnreachable, Check::kVersion, node.name, *each);
-  if (is_denial(error)) return add_denial(examination, node, error);
+  if (is_denial(error))
+    return add_denial(examination, node, error, error == *seen.direct_error ? at_address(node, error) : cause_of(error));
   if (seen.hidden_by)
     return examination.add(Severity::kUnreachable, Check::kReachability, node.name,
                            fmt::format("not checked: '{}' before it does not respond, and {}",
-                                       cluster.nodes[*seen.hidden_by].name, cause_of(*seen.direct_error)),
+                                       cluster.nodes[*seen.hidden_by].name, at_address(node, *seen.direct_error)),
                            fmt::format("repair '{}' first", cluster.nodes[*seen.hidden_by].name));
   // The direct error has the address and the system's reason, which a forwarding node withholds.
-  examination.add(Severity::kUnreachable, Check::kReachability, node.name, cause_of(*seen.direct_error),
+  examination.add(Severity::kUnreachable, Check::kReachability, node.name, at_address(node, *seen.direct_error),
                   fix_for_silent(node, *seen.direct_error, examination.options.credentials != nullptr));
 }
 

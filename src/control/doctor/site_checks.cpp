@@ -158,15 +158,20 @@ void check_models(fleet::Fleet fleet, Report& report, const Control& control) {
     report.findings.push_back({Severity::kFailed, Check::kSink, "all sinks", known.error().message, "correct `classes`"});
 }
 
-// Null if no coordinator responds.
-nlohmann::json coordinator_status(const std::string& file, Report& report) {
+struct CoordinatorReply {
+  bool is_running = false;
+  nlohmann::json status;  // null also if it speaks another protocol
+};
+
+CoordinatorReply ask_coordinator(const std::string& file, Report& report) {
   const auto line =
       ask_local(file + ".sock", fleet::write_control({}), limits::kControlAnswerBytesMax, deadline_in(kProbeTimeout));
   const auto status = line ? fleet::parse_answer(*line) : line;
-  if (!status && status.error().reason == ErrorReason::kOtherVersion)
-    report.findings.push_back(
-        {Severity::kUnreachable, Check::kVersion, "coordinator", cause_of(status.error()), status.error().fix});
-  return status ? nlohmann::json::parse(*status, nullptr, false) : nlohmann::json();
+  if (status) return {true, nlohmann::json::parse(*status, nullptr, false)};
+  if (status.error().reason != ErrorReason::kOtherVersion) return {};
+  report.findings.push_back(
+      {Severity::kUnreachable, Check::kVersion, "coordinator", cause_of(status.error()), status.error().fix});
+  return {true, nullptr};
 }
 
 std::string text_at(const nlohmann::json& object, const char* key) {
@@ -260,7 +265,7 @@ void check_addresses(const std::string& file, const Cluster& cluster, Report& re
     const std::optional<Error>& error = report.survey.nodes.at(i).direct_error;
     const bool is_taken = error && error->reason == ErrorReason::kWrongCertificate;
     for (Finding& finding : report.findings)
-      if (finding.subject == node.name &&
+      if (finding.subject == node.name && finding.check != Check::kVersion &&
           (finding.severity == Severity::kUnreachable || (is_taken && is_error(finding.severity))))
         finding.fix += fmt::format(". If its address has changed, run `{} {} --address NEW_ADDRESS`", invite, node.name);
   }
@@ -294,19 +299,19 @@ void check_unused_certificates(const std::string& file, const Cluster& cluster, 
 }  // namespace
 
 Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fleet, Report& report, const Control& control) {
-  const nlohmann::json status = coordinator_status(file, report);
+  const CoordinatorReply coordinator = ask_coordinator(file, report);
   const std::vector<AnswerSink> sinks = distinct_sinks(fleet);
   std::vector<Probe> probes;
-  if (!status.is_object()) add_source_probes(fleet, control.cancel, probes, report);
+  if (!coordinator.is_running) add_source_probes(fleet, control.cancel, probes, report);
   for (const AnswerSink& sink : sinks) {
     // A running site stays connected to its brokers, and knows their state. A broker may refuse any other client.
-    if (status.is_object() && sink.kind == AnswerSink::Kind::kMqtt) continue;
+    if (coordinator.is_running && sink.kind == AnswerSink::Kind::kMqtt) continue;
     const bool is_remote = sink.kind == AnswerSink::Kind::kMqtt || sink.kind == AnswerSink::Kind::kPost;
     if (sink.kind != AnswerSink::Kind::kCommand)
       probes.push_back({{is_remote ? Severity::kUnreachable : Severity::kFailed, Check::kSink, "sink " + answers::sink_name(sink),
                          "", "check the destination, and its entry under `events`"},
                         [&] { return probe_sink(sink, control.cancel); }});
-    else if (!status.is_object())
+    else if (!coordinator.is_running)
       report.findings.push_back(unchecked_command(Check::kSink, "a sink"));
   }
   ThreadPool pool(kProbesAtOnce);
@@ -322,14 +327,14 @@ Result<SiteSummary> examine_site(const std::string& file, const fleet::Fleet& fl
   TIDELINE_CHECK_OK(control.check());
   for (Probe& probe : probes)
     if (!probe.finding.message.empty()) report.findings.push_back(std::move(probe.finding));
-  if (status.is_object()) check_running(status, report);
+  if (coordinator.status.is_object()) check_running(coordinator.status, report);
   check_addresses(file, fleet.cluster, report);
   check_unused_nodes(file, fleet, report);
   for (Finding& limit : check_limits(fleet, nullptr, open_file_limit())) report.findings.push_back(std::move(limit));
   check_unused_certificates(file, fleet.cluster, report);
   std::ranges::stable_sort(report.findings, std::greater(), &Finding::severity);
   return SiteSummary{
-      .models = fleet.models.size(), .sources = fleet.tasks.size(), .sinks = sinks.size(), .is_running = status.is_object()};
+      .models = fleet.models.size(), .sources = fleet.tasks.size(), .sinks = sinks.size(), .is_running = coordinator.is_running};
 }
 
 }  // namespace tideline::doctor

@@ -110,7 +110,7 @@ TEST(Result, HoldsTheValueOrTheErrorAndEndsWhatItHeld) {
 TEST(ResultDeathTest, TakingWhatIsNotThereEndsTheProgramWithTheError) {
   const Result<int> failed(Error{ErrorCode::kInternal, "why"});
   const Result<int> fine(1);
-  EXPECT_DEATH(static_cast<void>(*failed), "a value was taken from a result that holds the error: \\[test\\] why");
+  EXPECT_DEATH(static_cast<void>(*failed), "a value was taken from a result that holds the error: why");
   EXPECT_DEATH(static_cast<void>(fine.error()), "an error was taken from a result that holds a value");
 }
 

@@ -185,6 +185,7 @@ Result<std::unique_ptr<Channel>> Peer::open(wire::ConnectionKind kind, const Pat
   if (!theirs) return patience.cancelled() ? interrupted() : theirs.error();
   if (kind == wire::ConnectionKind::kControl) capabilities_ = theirs->capabilities;
   channel->connection().rely_on_heartbeats();
+  channel->send_compact_frames();
   if (!options_.peer_name.empty() && theirs->name != options_.peer_name)
     return with_fix(
         {ErrorCode::kNotFound,

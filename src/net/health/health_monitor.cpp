@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "core/base/error_reason.h"
 #include "core/base/guard.h"
+#include "core/base/log.h"
 
 namespace tideline {
 
@@ -26,6 +28,8 @@ void HealthMonitor::run(std::uint64_t turn) {
   lock.lock();
   is_checking_ = false;
   checked_.notify_all();
+  if (!status && status.error().reason == ErrorReason::kOtherVersion && failure_ != status.error())
+    log(LogLevel::kWarning, status.error().message);
   if (!status)
     failure_ = status.error();
   else if (!has_failed_meanwhile_)

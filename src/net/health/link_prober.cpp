@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/error_kinds.h"
+#include "core/base/log.h"
 
 namespace tideline {
 namespace {
@@ -52,6 +53,9 @@ LinkReading LinkProber::probe(const LinkProbe& asked) {
     known.usable = std::move(usable);
   }
   const auto far = echo(asked, true, 0);
+  const bool has_other_version = !far && far.error().reason == ErrorReason::kOtherVersion;
+  if (!std::exchange(known.has_other_version, has_other_version) && has_other_version)
+    log(LogLevel::kWarning, far.error().message);
   if (!far && is_offline(far.error())) {
     // A connection that was cut silently would stay silent after the link has returned.
     known.client.reset();

@@ -39,7 +39,8 @@ class LinkProber {
 
  private:
   struct PerLink {
-    std::vector<bool> usable = {};  // that the client was made for
+    bool has_other_version = false;  // a node on it, at the last probe
+    std::vector<bool> usable = {};   // that the client was made for
     std::unique_ptr<ClusterClient> client = {};
     double bytes = 0;  // of the last echo
   };

@@ -44,7 +44,8 @@ struct Channel::Compact {
   wire::CompactHeads sent, received;
 };
 
-Channel::Channel(std::unique_ptr<Connection> connection) : connection_(std::move(connection)), buffer_(kReadAheadBytes) {}
+Channel::Channel(std::unique_ptr<Connection> connection)
+    : connection_(std::move(connection)), compact_(std::make_unique<Compact>()), buffer_(kReadAheadBytes) {}
 Channel::~Channel() = default;
 
 Result<wire::Hello> Channel::receive_hello(SteadyTime deadline) {
@@ -60,11 +61,12 @@ Result<wire::Hello> Channel::receive_hello(SteadyTime deadline) {
   return wire::decode_hello(bytes);
 }
 
-Result<wire::Hello> Channel::greet(const wire::Hello& ours, SteadyTime deadline) {
+Result<wire::Hello> Channel::greet(const wire::Hello& ours, SteadyTime deadline, std::string_view who) {
   TIDELINE_TRY(const auto bytes, wire::encode_hello(ours));
   const std::span<const std::byte> piece(bytes);
   TIDELINE_CHECK_OK(connection_->send({&piece, 1}, deadline));
   TIDELINE_TRY(auto theirs, receive_hello(deadline));
+  if (!who.empty()) TIDELINE_CHECK_OK(wire::check_version(who, theirs));
   if (Status spoken = wire::check_version("node '" + theirs.name + "'", theirs); !spoken)
     return with_node(std::move(spoken).error(), theirs.name);
   if (theirs.status != 0) {
@@ -75,7 +77,6 @@ Result<wire::Hello> Channel::greet(const wire::Hello& ours, SteadyTime deadline)
   if (theirs.role != wire::Role::kNode || theirs.kind != ours.kind || theirs.session != ours.session) {
     return Error{ErrorCode::kCorrupt, "the reply to HELLO belongs to another connection"};
   }
-  compact_ = std::make_unique<Compact>();
   return theirs;
 }
 
@@ -104,7 +105,6 @@ Status Channel::welcome(const wire::Hello& ours, const wire::Hello& theirs, cons
   TIDELINE_TRY(const auto bytes, wire::encode_hello(reply));
   const std::span<const std::byte> piece(bytes);
   TIDELINE_CHECK_OK(connection_->send({&piece, 1}, deadline));
-  compact_ = std::make_unique<Compact>();
   return {};
 }
 
@@ -137,7 +137,7 @@ Status Channel::send_frame(std::uint64_t request_id, wire::FrameType type, std::
 Status Channel::send_encoded(wire::FrameHeader header, ConstPieces payload, SteadyTime deadline, const Pace* pace) {
   header.meta_bytes = static_cast<std::uint32_t>(head_.size() - wire::kFrameHeaderBytes);
   const bool is_paced = pace != nullptr && header.payload_bytes > pace->bytes;
-  if (compact_ && !is_paced && wire::fits_compact(header)) return send_compact(header, payload, deadline);
+  if (sends_compact_ && !is_paced && wire::fits_compact(header)) return send_compact(header, payload, deadline);
   wire::complete_frame_head(header, head_);
   if (is_corked_ && collected_.size() + head_.size() + header.payload_bytes <= kCollectedBytesMax) {
     collected_.insert(collected_.end(), head_.begin(), head_.end());
@@ -178,7 +178,7 @@ Status Channel::flush(SteadyTime deadline) {
 
 bool Channel::has_frame() const {
   if (payload_left_ > 0 || read_ahead() < wire::kCompactPrefixBytes) return false;
-  if (compact_ && wire::is_compact(buffer_.data()[begin_])) {
+  if (wire::is_compact(buffer_.data()[begin_])) {
     const auto sizes = wire::compact_sizes(buffer_.span().subspan(begin_).first<wire::kCompactPrefixBytes>());
     return sizes && sizes->head_bytes + sizes->payload_bytes <= read_ahead();
   }
@@ -234,7 +234,7 @@ Result<Frame> Channel::receive(SteadyTime deadline) {
   TIDELINE_CHECK(payload_left_ == 0);
   if (corrupt_) return Error{ErrorCode::kCorrupt, "an earlier frame was damaged; the next one cannot be found"};
   TIDELINE_CHECK_OK(fill(wire::kCompactPrefixBytes, deadline));
-  auto frame = compact_ && wire::is_compact(buffer_.data()[begin_]) ? receive_compact(deadline) : receive_standard(deadline);
+  auto frame = wire::is_compact(buffer_.data()[begin_]) ? receive_compact(deadline) : receive_standard(deadline);
   if (frame) payload_left_ = frame->header.payload_bytes;
   corrupt_ = !frame && frame.error().code == ErrorCode::kCorrupt;
   return frame;

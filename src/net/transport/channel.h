@@ -44,12 +44,15 @@ class Channel {
   ~Channel();
 
   // The calling end: sends `ours` and waits for the reply. A refusal comes back as its Error, a peer of another version as
-  // wire::other_version(), and another protocol's bytes as kCorrupt. After success small frames are compact.
-  Result<wire::Hello> greet(const wire::Hello& ours, SteadyTime deadline);
+  // wire::other_version(), and another protocol's bytes as kCorrupt.
+  // `who`: what the refusal for its version calls a peer that is no node.
+  Result<wire::Hello> greet(const wire::Hello& ours, SteadyTime deadline, std::string_view who = {});
   // The accepting end: first the caller's HELLO, then the reply. welcome with `refusal` sends it, ends the connection politely
   // and returns the refusal. A caller of another version is refused for that.
   Result<wire::Hello> await_hello(SteadyTime deadline);
   Status welcome(const wire::Hello& ours, const wire::Hello& theirs, const Error* refusal, SteadyTime deadline);
+  // Sends small frames in the compact form from now on. Their size then depends on their contents. Both forms are always read.
+  void send_compact_frames() { sends_compact_ = true; }
 
   // Message and payload in one go, or at a pace. The pieces of the payload are read in place. kInvalidArgument when a limit does
   // not hold or the payload is not what the message announces; nothing is sent then.
@@ -103,7 +106,8 @@ class Channel {
   Result<wire::Hello> receive_hello(SteadyTime deadline);
 
   std::unique_ptr<Connection> connection_;
-  std::unique_ptr<Compact> compact_;  // null before the greeting
+  std::unique_ptr<Compact> compact_;
+  bool sends_compact_ = false;
   std::atomic<bool> is_corked_{false};
   // Of the sending thread.
   std::vector<std::byte> collected_;

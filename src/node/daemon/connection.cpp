@@ -146,6 +146,7 @@ Status NodeConnection::greet() {
   }
   (*caller)->join(channel_, hello_.kind);
   channel_.connection().rely_on_heartbeats();
+  channel_.send_compact_frames();
   if (const Status welcomed = channel_.welcome(ours, hello_, nullptr, deadline); !welcomed) {
     (*caller)->leave(channel_, hello_.kind);
     return welcomed;

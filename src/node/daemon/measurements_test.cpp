@@ -8,6 +8,7 @@
 
 #include <gmock/gmock.h>
 
+#include "core/base/error_reason.h"
 #include "node/daemon/nodes_fixture.h"
 
 namespace tideline {
@@ -57,7 +58,9 @@ class MeasurementsTest : public NodesTest {
       "cat \"$2\" \"$(dirname \"$2\")/sub/w.bin\" > \"$here/read\"\n"
       "echo '50 % blocks'\nwhile [ ! -e \"$here/go\" ]; do sleep 0.02; done\n"
       "for word in \"$@\"; do case \"$word\" in --out=*) echo -n 'the profile' > \"${word#--out=}\";; esac; done\n";
-  static constexpr const char* kFails = "echo \"tideline: $2: it is no model\" >&2\nexit 3\n";
+  static constexpr const char* kFails =
+      R"(printf '{"error": {"code": "INVALID_ARGUMENT", "message": "%s: it is no model", "reason": "model_unusable"}}\n' "$2"
+exit 3)";
 };
 
 TEST_F(MeasurementsTest, AModelIsMeasuredBehindOthersAndTwoWaitForOneMeasurement) {
@@ -84,7 +87,7 @@ TEST_F(MeasurementsTest, AModelIsMeasuredBehindOthersAndTwoWaitForOneMeasurement
   EXPECT_EQ(said("words"),
             "profile DIR/model/net.onnx --config=DIR/config/model.yaml --input=DIR/pictures/0003 --input=size=DIR/values/4.npy "
             "--shape=x=1,3 --codecs=fp16,lz4 --cut-width=1 --threads=1 --device=cpu --time=100ms "
-            "--out=DIR/profile.json --background\n");
+            "--out=DIR/profile.json --background --output=json\n");
   EXPECT_EQ(said("read"), "modelweights");
   // Who asks again wants it measured again.
   EXPECT_NE(client.measure(2, asked, later())->piece.number, begun->piece.number);
@@ -122,6 +125,8 @@ TEST_F(MeasurementsTest, WhyNotIsSaidWithoutTheNodesPaths) {
   }));
   EXPECT_EQ(error.code, ErrorCode::kInvalidArgument);
   EXPECT_THAT(error.message, HasSubstr("'net.onnx' cannot be measured: net.onnx: it is no model"));
+  EXPECT_EQ(error.reason, ErrorReason::kModelUnusable);
+  EXPECT_EQ(cause_of(error), "net.onnx: it is no model");
   EXPECT_THAT(error.message, Not(HasSubstr(folder_)));
   EXPECT_EQ(client.profile(1, {.number = 77}, later()).error().code, ErrorCode::kNotFound);
 }

@@ -27,7 +27,7 @@ constexpr sqlite::Format kStreamFileFormat{
 // that a file of an earlier release opens on a full disk.
 constexpr const char* kBacklogTable = "CREATE TABLE IF NOT EXISTS backlog (place INTEGER PRIMARY KEY, results INTEGER NOT NULL)";
 
-// Created with the first stream that has an owner. Earlier releases ignore it.
+// Created with the first stream that has an owner.
 constexpr const char* kOwnersTable = "CREATE TABLE IF NOT EXISTS owners (id BLOB PRIMARY KEY, name TEXT NOT NULL)";
 
 // A result's own fields.

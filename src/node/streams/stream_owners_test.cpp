@@ -81,7 +81,9 @@ class StreamOwners : public TlsNodesTest {
   wire::StreamNews::Stream read(const std::string& name, std::uint64_t run = 0, std::uint64_t done = 0) {
     return ask(name, wire::ReadStreams{.patience_ms = 0, .streams = {{id_, run, done}}})->streams.at(0);
   }
-  std::size_t listed(const std::string& name) { return ask(name, {.streams = {}, .wants_list = true})->listed.size(); }
+  std::size_t listed(const std::string& name) {
+    return ask(name, wire::ReadStreams{.streams = {}, .wants_list = true})->listed.size();
+  }
   bool has_results(const std::string& name) {
     return soon([&] { return std::ranges::any_of(read(name).answers, [](const auto& result) { return result.failed == 0; }); });
   }
@@ -129,7 +131,8 @@ TEST_F(StreamOwners, OnlyTheNodesOwnCertificateListsAndEndsEveryStream) {
                                      .on_behalf_of = originator},
                                     uncancellable(later()));
     ASSERT_TRUE(peer) << peer.error().message;
-    EXPECT_TRUE((*peer)->read_streams({.streams = {}, .wants_list = true}, uncancellable(later()))->news.listed.empty())
+    EXPECT_TRUE(
+        (*peer)->read_streams(wire::ReadStreams{.streams = {}, .wants_list = true}, uncancellable(later()))->news.listed.empty())
         << name << originator;
     EXPECT_TRUE(
         fails_with((*peer)->end_stream({.id = id_}, uncancellable(later())), ErrorCode::kPermissionDenied, "another identity"));
@@ -143,9 +146,9 @@ TEST_F(StreamOwners, OnlyTheNodesOwnCertificateListsAndEndsEveryStream) {
 
   const auto ask_as_operator = [&](const auto& message) { return connect(own, 0).template ask<wire::StreamNews>(1, message); };
   EXPECT_FALSE(ask_as_operator(wire::ReadStreams{.patience_ms = 0, .streams = {{id_, 0, 0}}})->streams.at(0).exists);
-  EXPECT_FALSE(ask_as_operator({.streams = {}, .wants_list = true})->listed.at(0).is_paused);
+  EXPECT_FALSE(ask_as_operator(wire::ReadStreams{.streams = {}, .wants_list = true})->listed.at(0).is_paused);
   ASSERT_TRUE(ask_as_operator(wire::EndStream{.id = id_, .keeps_answers = true}));
-  EXPECT_TRUE(ask_as_operator({.streams = {}, .wants_list = true})->listed.at(0).is_paused);
+  EXPECT_TRUE(ask_as_operator(wire::ReadStreams{.streams = {}, .wants_list = true})->listed.at(0).is_paused);
   EXPECT_FALSE(read("bob").exists);
   ASSERT_TRUE(ask_as_operator(wire::EndStream{.id = id_}));
   EXPECT_TRUE(ask("bob", request()));

@@ -307,15 +307,6 @@ TEST_F(StreamsTest, GatesAnswerPicturesThatLookLikeEarlierOnes) {
   EXPECT_THAT(refused.error().message, HasSubstr("make its `size` at most"));
 }
 
-TEST_F(StreamsTest, SinksAreNotSentToANodeWithoutTheCapability) {
-  wire::StartStream request{.id = id_, .task = "task", .camera = "door"};
-  request.sinks.push_back({.name = "alarm"});
-  ClusterClient client(*transport_, cluster_);
-  const Status started = (*client.peer(1))->start_stream(request, {}, uncancellable(deadline_in(std::chrono::seconds(60))));
-  ASSERT_FALSE(started);
-  EXPECT_THAT(started.error().message, HasSubstr("too old to publish events itself"));
-}
-
 TEST_F(StreamsTest, WhatTheOperatorHasNotNamedIsRefused) {
   const Status other = begin(plan(), "dor");
   ASSERT_FALSE(other);

@@ -731,7 +731,11 @@ Result<Fleet> parse_fleet(std::string_view yaml, std::string_view name, const Cl
   fleet.is_local = !cluster.present();
   if (!fleet.is_local && fleet.cluster_file.empty()) return cluster.error("expected the name of a cluster file");
   auto site = fleet.is_local ? this_machine() : cluster_of(fleet.cluster_file);
-  if (!site) return cluster.error(site.error().message);
+  if (!site) {
+    Error error = std::move(site).error();
+    error.code = ErrorCode::kInvalidArgument;
+    return with_place(std::move(error), cluster.error("").place.value_or(FilePlace()));
+  }
   fleet.cluster = std::move(site).value();
   TIDELINE_TRY(fleet.policy, policy.text_or("price"));
   if (const Status known = check_policy(fleet.policy); !known) return policy.error(known.error().message);

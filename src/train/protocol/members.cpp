@@ -7,6 +7,7 @@
 
 #include "core/base/error_kinds.h"
 #include "core/base/limits.h"
+#include "core/base/refusals.h"
 #include "core/base/text.h"
 
 namespace tideline::train {
@@ -52,6 +53,13 @@ Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const M
                                                         printable(member.node), trust::to_string(proven->role), proven->name)};
 }
 
+Status greet_member(Channel& channel, const wire::Hello& hello, const MemberAddress& member, SteadyTime deadline) {
+  const auto greeted = channel.greet(hello, deadline, "tideline-train at " + member.address.host);
+  if (greeted) return {};
+  const std::string& machine = member.node.empty() ? member.address.host : member.node;
+  return is_other_version(greeted.error()) ? with_node(greeted.error(), machine) : greeted.error();
+}
+
 Error with_nat_hint(Error error) {
   return with_fix(std::move(error), "this job connects its nodes to each other, which NAT or a firewall can prevent");
 }
@@ -69,7 +77,7 @@ Result<std::unique_ptr<Channel>> call_member(Transport& transport, const TrainWo
   if (!connection) return is_unreachable(connection.error()) ? with_nat_hint(connection.error()) : connection.error();
   auto channel = std::make_unique<Channel>(std::move(*connection));
   const wire::Hello hello{.session = session, .name = worker_name(own)};
-  TIDELINE_CHECK_OK(channel->greet(hello, std::min(deadline, deadline_in(limits::kHandshakeTimeout))));
+  TIDELINE_CHECK_OK(greet_member(*channel, hello, address, std::min(deadline, deadline_in(limits::kHandshakeTimeout))));
   return channel;
 }
 

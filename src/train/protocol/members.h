@@ -30,6 +30,9 @@ Result<MemberAddress> parse_member_address(std::string_view text);
 Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const MemberAddress& member, SteadyTime deadline,
                                                    const CancelToken* cancel = nullptr);
 
+// Channel::greet() of a worker or a server, whose HELLO does not say which machine it is.
+Status greet_member(Channel& channel, const wire::Hello& hello, const MemberAddress& member, SteadyTime deadline);
+
 // For failures of connections between members. An error that has a fix keeps it.
 Error with_nat_hint(Error error);
 

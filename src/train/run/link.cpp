@@ -140,8 +140,7 @@ Status WorkerLink::connect(Transport& transport, const MemberAddress& address, c
     channel_ = std::make_unique<Channel>(std::move(*connection));
     if (closing_) channel_->shutdown();
   }
-  TIDELINE_CHECK_OK(channel_->greet(hello, deadline_in(limits::kHandshakeTimeout)));
-  return {};
+  return greet_member(*channel_, hello, address, deadline_in(limits::kHandshakeTimeout));
 }
 
 Answer WorkerLink::tell_classes(std::uint64_t tag, std::span<const std::byte> classes) {

@@ -177,7 +177,7 @@ class ServersHome final : public ModelHome {
     TIDELINE_TRY(const MemberAddress address, parse_member_address(server.member.address));
     TIDELINE_TRY(auto connection, connect_member(options_.transport, address, deadline));
     server.channel = std::make_unique<Channel>(std::move(connection));
-    TIDELINE_CHECK_OK(server.channel->greet(crew_.hello(), deadline));
+    TIDELINE_CHECK_OK(greet_member(*server.channel, crew_.hello(), address, deadline));
     const std::string job = job_of_servers();
     const auto text = std::as_bytes(std::span(job));
     const TrainServe serve{.member = server.member.worker,

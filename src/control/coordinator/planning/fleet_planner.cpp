@@ -136,7 +136,8 @@ PlanningInput FleetPlanner::input_on(const Outage& outage, const StopTask& stop_
         stop = {.is_outage = true,
                 .error = {ErrorCode::kInfeasible,
                           task.task.avoided.empty() ? unavailable : unavailable + "; without it: " + stop->error.message}};
-      if (stop->is_outage) stop->error = with_other_version(std::move(stop->error), task.task);
+      else if (stop->is_outage)
+        stop->error = with_other_version(std::move(stop->error), task.task);
       stop_task(task, std::move(*stop), needs_more_servers(input.fleet, profiles, least));
       continue;
     }
