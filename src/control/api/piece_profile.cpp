@@ -98,8 +98,9 @@ Result<Profile> PieceProfiler::measure(Bytes memory, ProfileSample sample, const
     there = remote.whole;
   }
   if (there <= Millis(0))
-    return Error{ErrorCode::kOverloaded, fmt::format("no block of {} can be measured within a node's {}: raise its --memory",
-                                                     graph.name, format_bytes(memory))};
+    return with_fix({ErrorCode::kOverloaded,
+                     fmt::format("no block of {} can be measured within a node's {}", graph.name, format_bytes(memory))},
+                    "raise its --memory");
   Profile profile = scaled(local->profile, there / here);
   profile.whole = profile.whole_wall = Millis(0);
   for (std::size_t k = 0; k < profile.blocks.size(); ++k) {

@@ -54,9 +54,9 @@ Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const M
 }
 
 Status greet_member(Channel& channel, const wire::Hello& hello, const MemberAddress& member, SteadyTime deadline) {
-  const auto greeted = channel.greet(hello, deadline, "tideline-train at " + member.address.host);
-  if (greeted) return {};
   const std::string& machine = member.node.empty() ? member.address.host : member.node;
+  const auto greeted = channel.greet(hello, deadline, fmt::format("tideline-train on '{}'", machine));
+  if (greeted) return {};
   return is_other_version(greeted.error()) ? with_node(greeted.error(), machine) : greeted.error();
 }
 

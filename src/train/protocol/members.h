@@ -16,7 +16,7 @@ std::string worker_name(std::uint32_t worker);
 // The number in it; kInvalidArgument.
 Result<std::uint32_t> worker_of_name(std::string_view name);
 
-// `node` is the name that the certificate at that address must have; it is empty on plain TCP.
+// `node` is empty if it is unknown. On TLS, the certificate at that address must have this name.
 struct MemberAddress {
   Address address;
   std::string node = {};

@@ -62,7 +62,7 @@ struct TrainOptions {
   // After every round, and when something happens to a worker. On the calling thread; may be empty.
   std::function<void(const RoundRecord&)> on_round{};
   std::function<void(const std::string&)> on_news{};
-  // On TLS, the node names that the workers and then the servers must prove. Empty on plain TCP.
+  // The nodes of the workers and then of the servers, if known. On TLS they must prove these names.
   std::vector<std::string> nodes{};
   std::vector<Bytes> memory{};  // that the stage of each worker may need; empty: any
   // Workers that could not be started, and why. If the others are the job's quorum, these count as lost.

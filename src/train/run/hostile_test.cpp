@@ -518,7 +518,7 @@ class OtherVersionWorker {
 };
 
 void expect_other_version(const Error& error, const std::string& context) {
-  const Error refusal = wire::other_version("tideline-train at 127.0.0.1", 1);
+  const Error refusal = wire::other_version("tideline-train on '127.0.0.1'", 1);
   EXPECT_EQ(error.code, ErrorCode::kDisconnected);
   EXPECT_EQ(error.reason, ErrorReason::kOtherVersion);
   EXPECT_EQ(error.fix, refusal.fix);
@@ -560,7 +560,7 @@ TEST(OtherVersion, AReportedRefusalEndsTheRunWithoutRetriesOrOtherAdvice) {
   int attempts = 0;
   const WithFake run = run_with_fake(job, [&](const FakeWorker::Asked& asked) {
     ++attempts;
-    asked.answer(unreachable_member("worker 0", with_node(wire::other_version("tideline-train at 127.0.0.1", 1), "127.0.0.1")));
+    asked.answer(unreachable_member("worker 0", with_node(wire::other_version("tideline-train on '127.0.0.1'", 1), "127.0.0.1")));
   });
   ASSERT_FALSE(run.report);
   expect_other_version(run.report.error(), "worker 0: ");

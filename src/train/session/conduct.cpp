@@ -501,7 +501,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
   options.blocks = std::move(blocks);
   options.memory = memory;
   if (workers.elsewhere) options.absent = workers.elsewhere->absent();
-  if (request.credentials) options.nodes = workers.nodes;
+  options.nodes = workers.nodes;
   options.find_again = [&](std::uint32_t worker) {
     return workers.here ? workers.here->find_again(worker) : workers.elsewhere->find_again(worker);
   };

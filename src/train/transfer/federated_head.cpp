@@ -113,7 +113,7 @@ Result<FederatedHead> train_federated_head(const Trunk& trunk, const InputSectio
   // The model gets its size once the classes are known.
   TrainOptions options{
       .transport = *transport, .workers = hired->addresses(), .model_file = trunk.onnx, .cancel = control.cancel};
-  if (request.credentials) options.nodes = hired->nodes();
+  options.nodes = hired->nodes();
   options.absent = hired->absent();
   options.find_again = [&](std::uint32_t worker) { return hired->find_again(worker); };
   options.on_news = request.note;
