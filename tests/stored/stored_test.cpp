@@ -519,6 +519,27 @@ TEST(StoredResults, FailuresKeepTheirCodeNodeAndText) {
                                             "firewall?)")));
 }
 
+TEST(StoredResults, FailuresKeepTheirCauseAndFix) {
+  const auto folder = TempFolder::make("stored-test");
+  ASSERT_TRUE(folder);
+  const std::string path = folder->path() + "/gateway.sqlite";
+  std::filesystem::copy(stored("node-failures-2.sqlite"), path);
+  const auto store = streams::StreamStore::open(path, 1'000'000);
+  ASSERT_TRUE(store) << store.error().message;
+  std::map<std::string, std::vector<Error>> failures;
+  for (const auto& stream : good((*store)->streams(true)))
+    for (const auto& kept : (*store)->after({.id = stream.request.id}, 64, 1 << 20))
+      if (kept->answer.failed > 0) failures[stream.request.task].push_back(kept->answer.why);
+  const Error engine{ErrorCode::kInvalidArgument,
+                     "running the model: indices element out of data bounds, idx=7 must be within the inclusive range [-3,2]",
+                     {},
+                     "server"};
+  ASSERT_EQ(failures["far"].size(), 2U);
+  EXPECT_EQ(failures["far"].front(), with_context(engine, "node server"));
+  const Error outage{ErrorCode::kDisconnected, "the next node 'server' cannot be reached from 'gateway'", {}, "server"};
+  EXPECT_THAT(failures["door"], ElementsAre(with_fix(outage, "is it running, and not behind NAT or a firewall?")));
+}
+
 TEST(StoredCameras, AddressesAndKeyFrames) {
   const streams::NamedCameras cameras = good(streams::load_cameras(stored("site-9ef209c/cameras.yaml")));
   ASSERT_EQ(cameras.size(), 8U);
