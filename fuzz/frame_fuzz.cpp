@@ -1,5 +1,5 @@
-// Any bytes as a stream of frames. The first byte says in what pieces they arrive and whether the checksums are made right first,
-// as a liar would: a fuzzer does not guess CRCs. What is accepted must come back when it is written and read again.
+// Any bytes as a stream of frames. The first byte says in what pieces they arrive and whether the checksums are corrected first,
+// since a fuzzer does not guess CRCs. An accepted message must survive a round trip.
 #include <cstdlib>
 #include <vector>
 
