@@ -2,7 +2,8 @@
 # `make test-rest` runs all others. The labels unit, agree, golden and compat put a test into the quick tier, and the keywords QUICK
 # and REST override that. A quick test may use only what `tools/setup test` installs, so neither libtorch nor a browser.
 set(tideline_test_environment "TIDELINE_BINARY=${PROJECT_BINARY_DIR}/bin/tideline" "TIDELINE_SOURCE_DIR=${PROJECT_SOURCE_DIR}"
-                              "TIDELINE_THIRD_PARTY=${TIDELINE_THIRD_PARTY}" RC_PARAMS=seed=2018)
+                              "TIDELINE_THIRD_PARTY=${TIDELINE_THIRD_PARTY}" RC_PARAMS=seed=2018
+                              "XDG_STATE_HOME=${PROJECT_BINARY_DIR}/test-state")
 # In seconds. It only ends a test that hangs, so it is far above what a slow and busy machine needs.
 set(tideline_test_timeout 900)
 if(TIDELINE_SANITIZE)

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -17,6 +18,7 @@
 #include "core/base/control.h"
 #include "core/base/error_kinds.h"
 #include "core/base/result.h"
+#include "core/platform/networks.h"
 #include "core/report/table.h"
 
 namespace tideline::trust {
@@ -39,6 +41,8 @@ struct Context {
   // The value of --trust (trust_option.h), and the opened folder while the command runs. Null: plain TCP.
   std::string trust_folder = {};
   std::shared_ptr<trust::Credentials> credentials = nullptr;
+  // The values of --open-to.
+  std::vector<IpNetwork> open_to = {};
 };
 
 // What an error message may show of itself.

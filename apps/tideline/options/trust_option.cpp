@@ -15,6 +15,18 @@ void add_trust_option(CLI::App& command, Context& context) {
           },
           "Use mutual TLS, with the certificate, key and authority in this folder (docs/operate/security.md)")
       ->type_name("FOLDER");
+  command
+      .add_option_function<std::vector<std::string>>(
+          "--open-to",
+          [&context](const std::vector<std::string>& texts) {
+            auto networks = parse_networks(texts);
+            if (!networks) CLI::refuse("--open-to", networks.error().message);
+            context.open_to = std::move(*networks);
+          },
+          "Exchange data with this network unencrypted and without credentials (repeatable; docs/operate/security.md)")
+      ->type_name("CIDR")
+      ->expected(1)
+      ->take_all();
 }
 
 Status with_trust(Context& context, const std::function<Status()>& body) {

@@ -1,4 +1,4 @@
-// --trust FOLDER, of every command that talks to nodes.
+// --trust FOLDER and --open-to CIDR, of every command that talks to nodes.
 #pragma once
 
 #include <functional>

@@ -30,6 +30,7 @@
 #include "core/platform/command_folder.h"
 #include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
+#include "core/platform/state_folder.h"
 #include "core/platform/temp_folder.h"
 #include "fleet/fleet_up.h"
 #include "fleet/site_change.h"
@@ -378,14 +379,12 @@ Status complete_draft(const Context& context, const WatchArguments& arguments, w
 Result<std::string> lasting_history(const Context& context, const WatchArguments& arguments, const watch::Site& site) {
   if (arguments.page.history_days.value_or(0) == 0 || arguments.page.address == "off") return std::string();
   if (!arguments.save.empty()) return site::path_in(arguments.save, site::kFleetFile) + ".state.visits";
-  const char* const state = std::getenv("XDG_STATE_HOME");
-  const char* const home = std::getenv("HOME");
-  const std::string base = state != nullptr && *state == '/' ? state : home != nullptr ? site::path_in(home, ".local/state") : "";
-  if (!base.starts_with('/')) return Error{ErrorCode::kInvalidArgument, "--history-days needs --site, or the variable HOME"};
+  const auto state = state_folder();
+  if (!state) return Error{ErrorCode::kInvalidArgument, "--history-days needs --site, or the variable HOME"};
   std::set<std::string> sources;
   for (const watch::Source& source : site.sources)
     sources.insert(fmt::format("{} {} {} {}", source.task, source.address, source.shown, fmt::join(source.keys, " ")));
-  const std::string folder = site::path_in(base, "tideline/history");
+  const std::string folder = site::path_in(*state, "history");
   TIDELINE_CHECK_OK(authority::make_private_folder(folder));
   const std::string file = site::path_in(folder, watch::fingerprint(fmt::format("{}", fmt::join(sources, "\n"))) + ".visits");
   print_note(context, "the visits of these sources are kept in " + printable(file, 400));

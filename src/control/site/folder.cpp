@@ -13,7 +13,7 @@
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
 #include "core/platform/local_socket.h"
-#include "net/authority/authority.h"
+#include "net/authority/own_authority.h"
 #include "net/transport/transport.h"
 #include "net/trust/certificate.h"
 #include "net/trust/credentials.h"
@@ -22,9 +22,6 @@ namespace tideline::site {
 namespace {
 
 namespace fs = std::filesystem;
-
-// These keys lie beside the authority's, so a short lifetime would protect nothing.
-constexpr authority::Seconds kLocalLifetime = authority::kRootLifetime / 2;
 
 Result<Texts> read_texts(const YamlNode& node) {
   Texts texts;
@@ -40,20 +37,6 @@ std::string texts_yaml(std::string_view key, const Texts& texts) {
   std::string yaml = texts.empty() ? "" : fmt::format("{}:\n", key);
   for (const auto& [name, value] : texts) yaml += fmt::format("  {}: {}\n", yaml_string(name), yaml_string(value));
   return yaml;
-}
-
-Status issue_local(const authority::Authority& authority, const authority::Subject& subject, const std::string& out) {
-  if (has(out, trust::kCertificateFile)) return {};
-  TIDELINE_CHECK_OK(authority.issue({subject, kLocalLifetime}, out));
-  // Revocations then apply without an issuer.
-  const fs::path list = fs::path(out) / trust::kRevokedFile;
-  std::error_code error;
-  fs::remove(list, error);
-  fs::create_symlink(fs::path("..") / fs::path(kAuthorityFolder).filename() / trust::kRevokedFile, list, error);
-  if (!error) return {};
-  Error failure{ErrorCode::kInvalidArgument, fmt::format("cannot create a link in {}: {}", printable(out, 400), error.message())};
-  fs::remove_all(out, error);
-  return failure;
 }
 
 }  // namespace
@@ -166,11 +149,11 @@ std::string with_secrets(std::string_view text, const Texts& secrets) {
 }
 
 Status create_trust(const std::string& folder, const std::string& node) {
-  const std::string root = path_in(folder, kAuthorityFolder);
-  TIDELINE_TRY(const auto authority,
-               has(root, authority::kAuthorityKeyFile) ? authority::Authority::open(root) : authority::Authority::create(root));
-  TIDELINE_CHECK_OK(issue_local(authority, {node, trust::Role::kNode}, path_in(folder, kNodeTrust)));
-  return issue_local(authority, {"coordinator", trust::Role::kCaller}, path_in(folder, kCoordinatorTrust));
+  const std::string own = path_in(folder, kTrustFolder);
+  TIDELINE_CHECK_OK(authority::open_own_authority(own));
+  TIDELINE_CHECK_OK(authority::own_trust_folder(own, "node", {node, trust::Role::kNode}));
+  TIDELINE_CHECK_OK(authority::own_trust_folder(own, "coordinator", {"coordinator", trust::Role::kCaller}));
+  return {};
 }
 
 }  // namespace tideline::site

@@ -26,7 +26,6 @@
 namespace tideline::site {
 namespace {
 
-constexpr const char* kTrustFolder = "trust";
 constexpr const char* kInvitedFolder = "trust/invited";
 constexpr std::uint16_t kIssuerPort = 7410;
 constexpr std::uint16_t kNodePort = 7411;
