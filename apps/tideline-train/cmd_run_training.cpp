@@ -62,7 +62,7 @@ void print_run(const Context& context, const train::TrainedRun& run) {
 }
 
 Status run_job(Context& context, TrainArguments arguments) {
-  arguments.credentials = context.credentials;
+  arguments.access = context.access();
   std::optional<Progress> progress;
   const train::RunControl control{
       .serve = [&](const train::ServeRequest& workers) { return run_copied_workers(context, workers); },

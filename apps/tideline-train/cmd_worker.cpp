@@ -12,7 +12,9 @@
 #include "../tideline/cli/signals.h"
 #include "../tideline/options/trust_option.h"
 #include "core/base/limits.h"
+#include "core/base/name.h"
 #include "core/base/units.h"
+#include "net/access/account_upkeep.h"
 #include "options/log_option.h"
 #include "train/protocol/guarded.h"
 #include "train/server/namespaces.h"
@@ -54,7 +56,7 @@ struct ServerArguments {
   std::string keep;
 };
 
-Status run_parameter_server(const Context& context, const ServerArguments& arguments) {
+Status run_parameter_server(const Context& context, const ServerArguments& arguments, const NodeAccess& access) {
   train::NamespaceLimits allowed;
   if (arguments.jobs) allowed.jobs = *arguments.jobs;
   if (!arguments.memory.empty()) {
@@ -68,11 +70,10 @@ Status run_parameter_server(const Context& context, const ServerArguments& argum
   TIDELINE_TRY(const Address address, parse_address(arguments.address));
   if (context.credentials && !train::check_worker_credentials(*context.credentials))
     return Error{ErrorCode::kPermissionDenied, "a parameter server needs a certificate of role node"};
-  if (!context.credentials && !is_loopback(address))
-    tell(context, "listening on a non-loopback address without authentication: anyone can use any namespace; add --trust");
   watch_signals(context.interrupted);
   redirect_stray_signals();
-  const auto transport = make_node_transport(context.credentials, {.connections_max = 4 * limits::kTrainWorkersMax});
+  const account::Upkeep upkeep(access);
+  const auto transport = make_node_transport(access, {.connections_max = 4 * limits::kTrainWorkersMax});
   TIDELINE_TRY(const auto listener, transport->listen(address));
   fmt::print("listening on {}\n", to_string(listener->address()));
   std::fflush(stdout);
@@ -132,16 +133,21 @@ void add_worker_command(CLI::App& app, Context& context) {
   add_log_level_option(command);
   command
       .add_option("--coordinator", arguments->coordinator,
-                  "With --trust: the only certificate name that may coordinate these workers")
+                  "The only certificate name that may coordinate these workers; required with --trust")
       ->type_name("NAME");
+  command.add_option("--name", arguments->access.node, "Name in the account's certificate, unless it has joined under one")
+      ->capture_default_str()
+      ->excludes("--trust");
   const auto server = std::make_shared<ServerArguments>();
   add_server_options(command, *server);
   command.footer("Example:\n  tideline-train worker --data npy:gateway-data --first 3");
   on_run(command, context, [&context, arguments, server]() -> Status {
-    if (!server->address.empty()) return run_parameter_server(context, *server);
-    if (arguments->data.empty()) return Error{ErrorCode::kInvalidArgument, "--data is required, or --serve"};
+    if (!is_node_name(arguments->access.node))
+      return Error{ErrorCode::kInvalidArgument, fmt::format("--name: a name is {}", kNodeNameRule)};
     train::ServeRequest request = *arguments;
-    request.credentials = context.credentials;
+    request.access = {context.credentials, context.open_to, arguments->access.node};
+    if (!server->address.empty()) return run_parameter_server(context, *server, request.access);
+    if (arguments->data.empty()) return Error{ErrorCode::kInvalidArgument, "--data is required, or --serve"};
     return run_workers(context, request);
   });
 }

@@ -6,7 +6,7 @@ add_library(tideline_cli STATIC
   cli/signals.cpp options/log_option.cpp options/train_options.cpp options/trust_option.cpp cli/readiness.cpp)
 target_include_directories(tideline_cli PUBLIC .)
 target_link_libraries(tideline_cli PUBLIC
-  tideline_flags tideline_authority tideline_base tideline_platform tideline_report tideline_transport tideline_version
+  tideline_flags tideline_access tideline_authority tideline_base tideline_platform tideline_report tideline_transport tideline_version
   CLI11::CLI11 fmt::fmt nlohmann_json::nlohmann_json)
 
 # main(), `local run` and `node`, and the options and reports that other commands share with them.
@@ -46,7 +46,7 @@ add_executable(tideline
   evaluate/cmd_evaluate.cpp evaluate/evaluate_exits.cpp evaluate/evaluate_page.cpp evaluate/evaluate_targets.cpp
   train/add_exit.cpp train/cmd_train.cpp
   run/cmd_run.cpp
-  fleet/cmd_fleet.cpp fleet/fleet_page.cpp fleet/fleet_print.cpp local/fleet_run_page.cpp fleet/fleet_status.cpp
+  fleet/cmd_fleet.cpp fleet/fleet_invite.cpp fleet/fleet_page.cpp fleet/fleet_print.cpp local/fleet_run_page.cpp fleet/fleet_status.cpp
   fleet/fleet_up.cpp fleet/task_notes.cpp
   local/local_fleet.cpp local/trial_nodes.cpp local/trial_report.cpp
   tiles/cmd_tiles.cpp tiles/tiles_report.cpp tiles/tiles_sources.cpp tiles/tiles_sources_report.cpp

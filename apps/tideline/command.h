@@ -18,12 +18,8 @@
 #include "core/base/control.h"
 #include "core/base/error_kinds.h"
 #include "core/base/result.h"
-#include "core/platform/networks.h"
 #include "core/report/table.h"
-
-namespace tideline::trust {
-class Credentials;
-}
+#include "net/access/node_access.h"
 
 namespace tideline::app {
 
@@ -38,11 +34,13 @@ struct Context {
   CancelToken interrupted;
   // What main() returns unless run() set something else.
   int exit_code = kExitOk;
-  // The value of --trust (trust_option.h), and the opened folder while the command runs. Null: plain TCP.
+  // The value of --trust (trust_option.h), and the opened folder while the command runs.
   std::string trust_folder = {};
   std::shared_ptr<trust::Credentials> credentials = nullptr;
   // The values of --open-to.
   std::vector<IpNetwork> open_to = {};
+
+  NodeAccess access() const { return {credentials, open_to}; }
 };
 
 // What an error message may show of itself.

@@ -129,7 +129,7 @@ class RawEcho {
 class TidelineHop {
  public:
   TidelineHop(std::size_t bytes, const Credentials& credentials, const LinkShape& shape = {})
-      : tcp_(make_node_transport(credentials)),
+      : tcp_(credentials ? make_tls_transport(credentials, {}) : make_tcp_transport({})),
         transport_(make_shaped_transport(*tcp_, shape)),
         sent_(bytes),
         reply_(kReplyBytes) {

@@ -238,6 +238,7 @@ void bind_options(nb::module_& module) {
       .def_rw("cluster", &Options::cluster)
       .def_rw("settings", &Options::settings)
       .def_rw("trust", &Options::trust)
+      .def_rw("open_to", &Options::open_to)
       .def_rw("threads", &Options::threads);
 }
 

@@ -23,6 +23,7 @@ class Options:
     cluster: str
     settings: list[tuple[str, str]]
     trust: str
+    open_to: list[str]
     threads: int
 
 @final

@@ -109,13 +109,14 @@ class InferenceSession:
                  cuts: str | Iterable[int | str] = (), codecs: str | Iterable[str] = (), profiles: Path | Iterable[Path] = (),
                  profile_time: float | str | None = None, tiles: str | None = None, keep_on_source: int | str | None = None,
                  adapt: bool | None = None, timeout: float | str = 30, input: Path | None = None,
-                 **task_options: Option) -> None:
+                 open_to: str | Iterable[str] = (), **task_options: Option) -> None:
         _check_providers(providers, provider_options, cluster is not None)
         self._timeout = seconds_of("timeout", timeout)
         options = _native.Options()
         options.threads = _threads_of(sess_options, cluster is not None)
         options.cluster = path_of("cluster", cluster)
         options.trust = path_of("trust", trust)
+        options.open_to = [open_to] if isinstance(open_to, str) else list(open_to)
         options.config = path_of("config", config)
         options.sample = path_of("sample", sample_of(sample, input))
         options.shapes = shapes_of(shapes)

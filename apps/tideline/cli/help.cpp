@@ -27,7 +27,7 @@ constexpr auto kCommonOptions = std::to_array<CommonOptions>({
     {"local run", "--cluster --input --config --cuts -n --verify --report"},
     {"local fleet", "--duration --simulate --report --dashboard"},
     {"local train", "--out --bandwidth --rtt --slowdown"},
-    {"node", "--name --listen --threads --device --trust --join"},
+    {"node", "--name --listen --threads --device --cameras --trust"},
     {"fleet up", "--dashboard --dashboard-edit --login-file --trust"},
     {"fleet submit", "--model --source --frames --rate --deadline"},
     {"operator", "--namespace --kubeconfig --cache"},

@@ -160,7 +160,7 @@ Status run_doctor(const DoctorArguments& arguments, Context& context) {
     TIDELINE_TRY(fleet.cluster, read_cluster(file));
   }
   const Cluster& cluster = fleet.cluster;
-  const doctor::Options options{.credentials = context.credentials, .measures_links = !arguments.skips_links};
+  const doctor::Options options{.access = context.access(), .measures_links = !arguments.skips_links};
   TIDELINE_TRY(doctor::Report report, doctor::examine(cluster, options, StepBar(context).control()));
   doctor::SiteSummary checked;
   if (host) {

@@ -86,6 +86,7 @@ nlohmann::json to_json(const wire::NodeStatus& status) {
           {"streams", status.streams},
           {"certificate_expiry_unix_s",
            status.certificate_expiry_unix_s == 0 ? nlohmann::json() : nlohmann::json(status.certificate_expiry_unix_s)},
+          {"open_to", status.open_to.empty() ? std::vector<std::string>() : split(status.open_to, ' ')},
           {"cameras_away", std::move(away)}};
 }
 
@@ -278,6 +279,9 @@ class SiteStatus {
                      expiry_cell(*status),
                      {fmt::format("{:.0f} %", status->load_ppm / 1e4), status->load_ppm / 1e6}});
     if (status->version != version()) node_table_.add_note(fmt::format("  this program is version {}", version()));
+    if (!status->open_to.empty())
+      node_table_.add_note(fmt::format("  {} is open to {}, unencrypted and without a certificate", name,
+                                       printable(status->open_to, kMessageBytesMax)));
     for (const Error& mismatch : mismatches) node_table_.add_note("  " + mismatch.message);
     for (const auto& away : status->cameras_away)
       node_table_.add_note(fmt::format("  camera '{}' of {}: {}", away.camera, name, printable(away.trouble, kMessageBytesMax)));
@@ -286,7 +290,7 @@ class SiteStatus {
 
   const Cluster& cluster_;
   const Context& context_;
-  const std::unique_ptr<Transport> tcp_ = make_node_transport(context_.credentials);
+  const std::unique_ptr<Transport> tcp_ = make_node_transport(context_.access());
   ClusterClient client_;
   std::vector<Seen> seen_;  // by node
   nlohmann::json nodes_ = nlohmann::json::array();

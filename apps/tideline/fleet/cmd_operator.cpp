@@ -49,7 +49,7 @@ fleet_operator::FleetLoader operator_loader(const Context& context, const Operat
   return
       [&context, &arguments, switch_interval](fleet::Fleet fleet, const CancelToken& cancel) -> Result<fleet::CoordinatorSetup> {
         const fleet::FleetPlanOptions plan = plan_options(fleet, arguments.plan, cancel);
-        const TaskCaller caller{.control = {.cancel = cancel}, .credentials = context.credentials};
+        const TaskCaller caller{.control = {.cancel = cancel}, .access = context.access()};
         TIDELINE_TRY(fleet::CoordinatorSetup setup,
                      load_coordinator_setup(caller, std::move(fleet), plan, arguments.plan.profile_seconds, arguments.cache));
         setup.readmit = fleet::kRecoveryLimits;
@@ -111,7 +111,7 @@ Status run_operator(const OperatorArguments& arguments, Context& context) {
   log(LogLevel::kInfo, fmt::format("operator '{}' of the namespace '{}' at {}", settings.identity, settings.name_space,
                                    printable(credentials.server)));
   TIDELINE_TRY(const auto client, kube::Client::open(std::move(credentials), "tideline-operator"));
-  const auto transport = make_node_transport(context.credentials);
+  const auto transport = make_node_transport(context.access());
   TIDELINE_TRY(const auto running, fleet_operator::Operator::start(std::move(settings), *client, *transport));
   TIDELINE_TRY(const auto metrics_endpoint,
                serve_metrics(context, arguments.metrics, [&](metrics::Exposition& out) { running->add_metrics(out); }));

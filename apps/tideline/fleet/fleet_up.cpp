@@ -38,6 +38,7 @@
 #include "fleet_page.h"
 #include "fleet_print.h"
 #include "fleet_status.h"
+#include "net/access/account_upkeep.h"
 #include "net/trust/credentials.h"
 #include "options/log_option.h"
 #include "options/model_options.h"
@@ -128,8 +129,7 @@ Result<std::vector<std::string>> commit_staged_edit(const Context& context, cons
   TIDELINE_TRY(const auto edit, site::FolderEdit::join(folder, request.stage));
   watch::EditCheck check{*running.site, request.tasks, arguments.plan.profile_seconds};
   for (const fleet::TaskView& task : running.tasks) check.before.tasks.push_back(task.task);
-  return watch::check_and_commit({.control = {.cancel = context.interrupted}, .credentials = context.credentials}, host, *edit,
-                                 check);
+  return watch::check_and_commit({.control = {.cancel = context.interrupted}, .access = context.access()}, host, *edit, check);
 }
 
 // Returns the number of lost events.
@@ -208,7 +208,8 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
                          arguments.history_file.empty() ? setup.state_file + ".visits" : arguments.history_file));
   if (page) setup.watcher = page->watcher();
   site::Reception reception(host, setup.fleet.cluster_file);
-  const auto transport = make_node_transport(context.credentials);
+  const account::Upkeep upkeep(context.access());
+  const auto transport = make_node_transport(context.access());
   TIDELINE_TRY(const auto coordinator,
                fleet::Coordinator::start(std::move(setup), *transport, Control{.cancel = context.interrupted}));
   PageFollower follower(page.get(), *coordinator,
@@ -217,7 +218,8 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
       arguments.file, *coordinator,
       [&](const CancelToken& stop, const fleet::ControlRequest& request,
           std::vector<std::string>& notes) -> Result<fleet::CoordinatorSetup> {
-        const Context reloading{.quiet = context.quiet, .interrupted = stop, .credentials = context.credentials};
+        const Context reloading{
+            .quiet = context.quiet, .interrupted = stop, .credentials = context.credentials, .open_to = context.open_to};
         const auto running = coordinator->view();
         if (!request.stage.empty()) {
           TIDELINE_TRY(notes, commit_staged_edit(reloading, arguments, host, *running, request));

@@ -39,8 +39,7 @@ bool is_site_restarting(const std::string& folder) {
 Result<std::vector<std::string>> commit_to_stopped_site(Context context, site::FolderEdit& edit, const watch::EditCheck& check) {
   TIDELINE_TRY(const auto host, open_host(context, site::path_in(edit.folder(), site::kFleetFile)));
   const WaitNote note(context, "checking the change, which profiles any new model");
-  return watch::check_and_commit({.control = {.cancel = context.interrupted}, .credentials = context.credentials}, *host, edit,
-                                 check);
+  return watch::check_and_commit({.control = {.cancel = context.interrupted}, .access = context.access()}, *host, edit, check);
 }
 
 Result<std::vector<std::string>> commit_to_running_site(const Context& context, const site::FolderEdit& edit,

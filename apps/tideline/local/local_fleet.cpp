@@ -113,7 +113,7 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   TIDELINE_TRY(const LocalOptions nodes, trial_node_options(context, fleet, plan, arguments.nodes, scratch.path()));
   TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, fleet, security, arguments.time_scale));
   TIDELINE_TRY(const auto local, LocalCluster::start(fleet.cluster, nodes, context.interrupted));
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport({});
   // Events that a sink has not taken wait for the next trial. A site's spools are beside its state file.
   fleet::CoordinatorSetup setup{.fleet = fleet,
                                 .file_sha256 = "trial",

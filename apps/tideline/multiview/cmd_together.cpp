@@ -94,7 +94,7 @@ Status check_mode_options(CLI::App& command, const TogetherArguments& arguments)
   };
   if (arguments.cluster.empty())
     return refuse({"--input", "--cameras", "--rate", "--recent", "--events", "--devices", "--plan", "--device-timeout",
-                   "--timeout", "--requests", "--verify", "--trust", "--source"},
+                   "--timeout", "--requests", "--verify", "--trust", "--open-to", "--source"},
                   "needs --cluster FILE");
   TIDELINE_CHECK_OK(refuse({"--data", "--svg"}, "belongs to the evaluation in this process: omit it, or omit --cluster"));
   return arguments.cameras.empty() ? refuse({"--recent"}, "is the maximum age of a camera frame, and needs --cameras") : Status();

@@ -247,7 +247,7 @@ Status run_group(Context& context, const TogetherArguments& arguments) {
     std::size_t printed = 0;
     print_unread(*folder, printed);
   }
-  const auto transport = make_node_transport(context.credentials);
+  const auto transport = make_node_transport(context.access());
   TaskHost host(model.behind, *transport, {});
   TIDELINE_CHECK_OK(host.apply({GroupRoute{&model, &choice}}, cluster, StepBar(context).control()));
   const std::shared_ptr<GroupExecutor> group = host.model()->reporters().group;

@@ -22,13 +22,16 @@
 #include "core/platform/memory_ceiling.h"
 #include "core/platform/open_files.h"
 #include "models/engine/devices.h"
-#include "net/authority/caller_watch.h"
+#include "net/access/account.h"
+#include "net/access/account_upkeep.h"
 #include "net/authority/folder.h"
 #include "net/authority/join.h"
+#include "net/authority/renewer.h"
 #include "net/transport/shaped/adjustable.h"
 #include "net/transport/transport.h"
 #include "net/trust/credentials.h"
 #include "net/trust/names.h"
+#include "node/daemon/authorisation.h"
 #include "node/daemon/model_fetcher.h"
 #include "node/daemon/node.h"
 #include "node/streams/streams.h"
@@ -70,6 +73,7 @@ struct NodeArguments {
   std::optional<std::string> token_file;
   std::string drain = "5s";
   std::vector<std::string> allow_next;
+  std::vector<std::string> owners;
   std::string device = "cpu";
   std::optional<int> threads;
   std::optional<int> workers;
@@ -216,6 +220,17 @@ Status take_certificate_name(trust::Credentials& credentials, NodeArguments& opt
   return credentials.check();
 }
 
+// Beyond loopback, a certificate that cannot be had should stop the node now, and not each of its callers.
+Status take_account_name(NodeArguments& options) {
+  TIDELINE_TRY(const Address listen, parse_address(options.listen));
+  if (is_loopback(listen) && (options.has_name || !account::joined_identity())) return {};
+  if (!is_node_name(options.name)) return {};
+  TIDELINE_TRY(const std::string folder, account::trust_folder_of(options.name));
+  TIDELINE_TRY(const auto credentials, authority::open_renewing(folder));
+  if (is_loopback(listen) && credentials->identity().role != trust::Role::kNode) return {};
+  return take_certificate_name(*credentials, options);
+}
+
 // Sets context.trust_folder.
 Status join_site(const NodeArguments& options, Context& context) {
   if (!options.join && !options.token_file) return {};
@@ -233,12 +248,14 @@ Status join_site(const NodeArguments& options, Context& context) {
 }
 
 Status run_node(NodeArguments options, Context& context) {
-  if (context.credentials) TIDELINE_CHECK_OK(take_certificate_name(*context.credentials, options));
+  if (context.credentials && !context.open_to.empty() && options.metrics.address.empty())
+    return Error{ErrorCode::kInvalidArgument, "a node with a trust folder always demands a certificate: leave out --open-to"};
+  TIDELINE_CHECK_OK(context.credentials ? take_certificate_name(*context.credentials, options) : take_account_name(options));
   if (!is_node_name(options.name))
     return Error{ErrorCode::kInvalidArgument, fmt::format("--name '{}': a name is {}", printable(options.name), kNodeNameRule)};
   NodeOptions node_options;
   node_options.name = options.name;
-  node_options.credentials = context.credentials;
+  node_options.access = {context.credentials, context.open_to, options.name};
   node_options.store_folder = options.store;
   node_options.slowdown = options.slowdown;
   TIDELINE_TRY(node_options.segment_times, read_slowdown_profiles(options.slowdown_profiles));
@@ -247,6 +264,10 @@ Status run_node(NodeArguments options, Context& context) {
   // The others stay for everybody else.
   node_options.connections_per_address_max = connections * 3 / 4;
   node_options.allow_next = options.allow_next;
+  node_options.owners = options.owners;
+  for (const std::string& owner : options.owners)
+    if (!is_node_name(owner))
+      return Error{ErrorCode::kInvalidArgument, fmt::format("--owner '{}': a name is {}", printable(owner), kNodeNameRule)};
   node_options.profile_program = "/proc/self/exe";
   if (!options.train.empty()) {
     if (std::error_code status; !std::filesystem::is_directory(options.train, status))
@@ -271,8 +292,7 @@ Status run_node(NodeArguments options, Context& context) {
   }
   node_options.answers_folder = options.answers;
   TIDELINE_TRY(node_options.answers_bytes, parse_bytes(options.answers_bytes));
-  TIDELINE_TRY(node_options.quotas, quotas_of(options.quotas, node_options, context.credentials != nullptr));
-  if (context.credentials) node_options.trust_folder = std::filesystem::absolute(context.credentials->folder()).string();
+  TIDELINE_TRY(node_options.quotas, quotas_of(options.quotas, node_options));
   Bytes memory = memory_share_bytes();
   if (!options.memory.empty()) {
     TIDELINE_TRY(memory, parse_memory(options.memory));
@@ -299,7 +319,7 @@ Status run_node(NodeArguments options, Context& context) {
   // The libraries of accelerators allocate without asking.
   if (node_options.memory_bytes >= kMemoryCeilingMin && engine->device() == "cpu" && node_options.memory->take(kProcessBytes))
     set_memory_ceiling(node_options.memory_bytes);
-  const auto tcp = make_node_transport(context.credentials, {.connections_max = connections + kPlacesForRefusals});
+  const auto tcp = make_node_transport(node_options.access, {.connections_max = connections + kPlacesForRefusals});
   const bool shaped = shape.up_bytes_per_s > 0 || shape.down_bytes_per_s > 0 || shape.round_trip > Nanos(0);
   const auto onward = shaped ? make_shaped_transport(*tcp, shape) : nullptr;
   Emulation emulation;
@@ -317,6 +337,7 @@ Status run_node(NodeArguments options, Context& context) {
                                           .quota = node_options.quotas.results_bytes,
                                           .device_limits = {node_options.allow_next, node_options.memory},
                                           .workers = node_options.workers};
+  streams_options.may_resume = [&](const std::string& owner) { return owns_sources(node_options, owner); };
   std::optional<streams::CameraPictures> pictures;
   if (!options.cameras.empty()) {
     TIDELINE_TRY(streams_options.cameras, streams::load_cameras(options.cameras));
@@ -336,8 +357,8 @@ Status run_node(NodeArguments options, Context& context) {
   node_options.streams = cameras.get();
   streams::VideoDecoders video(pictures ? &*pictures : nullptr);
   node_options.video = &video;
-  const auto listening = authority::watch_callers(*tcp, context.credentials);
-  TIDELINE_TRY(const auto node, NodeServer::start(node_options, *listening, onward ? *onward : *tcp, *engine));
+  const account::Upkeep upkeep(node_options.access);
+  TIDELINE_TRY(const auto node, NodeServer::start(node_options, *tcp, onward ? *onward : *tcp, *engine));
 
   const auto collect_metrics = [&](metrics::Exposition& out) {
     node->add_metrics(out);
@@ -351,9 +372,6 @@ Status run_node(NodeArguments options, Context& context) {
   fmt::print("listening on {}\n", to_string(node->address()));
   std::fflush(stdout);
   report_ready();
-  if (!context.credentials && !is_loopback(node_options.listen))
-    log(LogLevel::kWarning,
-        "listening on a non-loopback address without authentication: anyone who connects can use this node; add --trust");
   log(LogLevel::kInfo, fmt::format("node '{}' is ready: {}, {} worker(s) of {} thread(s), slowdown {}", options.name,
                                    engine->version(), node_options.workers, engine->threads(), options.slowdown));
 
@@ -371,9 +389,12 @@ Status run_node(NodeArguments options, Context& context) {
 void add_node_command(CLI::App& app, Context& context) {
   auto* command = app.add_subcommand("node", "Run the node daemon on this host");
   const auto options = std::make_shared<NodeArguments>();
-  command->add_option("--name", options->name, "This node's name in the cluster file; with --trust, the certificate's name")
+  command->add_option("--name", options->name, "This node's name in the cluster file, and in its certificate")
       ->capture_default_str();
-  command->add_option("--listen", options->listen, "Address to listen on; beyond loopback, use --trust")->capture_default_str();
+  command
+      ->add_option("--listen", options->listen,
+                   "Address to listen on. Other machines need an invitation (`tideline fleet invite`)")
+      ->capture_default_str();
   command->add_option("--threads", options->threads, "Threads per inference run (default: the idle cores, and 1 under load)")
       ->check(CLI::Range(1, limits::kEngineThreadsMax));
   add_device_option(*command, options->device);
@@ -412,8 +433,8 @@ void add_node_command(CLI::App& app, Context& context) {
   add_quota_options(*command, options->quotas);
   command
       ->add_option("--shared-cache", options->shared_caches,
-                   "Allow the cache `shared: NAME` of model.yaml (repeatable). With --trust, for the listed callers or * only "
-                   "(default: none with --trust, any name without)")
+                   "Allow the cache `shared: NAME` of model.yaml for the listed callers or * (repeatable; default: any name for "
+                   "the owner, none with --trust)")
       ->type_name("NAME[=CALLER,...]");
   command->add_option("--shared-cache-bytes", options->shared_cache_bytes,
                       "Memory that all shared caches may reserve, as a part of --memory (default: a quarter)");
@@ -453,6 +474,10 @@ void add_node_command(CLI::App& app, Context& context) {
                    "File of the sinks to which this node may publish its cameras' events, as NAME: {mqtt: ...}. Fleets refer to "
                    "them as {node_sink: NAME}. They keep working while the coordinator is down")
       ->type_name("FILE");
+  command
+      ->add_option("--owner", options->owners,
+                   "A certificate name that may use the cameras, sensors and sinks, beside `coordinator` (repeatable)")
+      ->type_name("NAME");
   add_private_node_options(*command, options->privately);
   add_metrics_option(*command, options->metrics);
   command->add_option("--drain", options->drain, "On SIGTERM, time for running requests to finish")->capture_default_str();

@@ -15,11 +15,10 @@ namespace {
 Error bad_private_role(std::string reason) { return {ErrorCode::kInvalidArgument, std::move(reason)}; }
 
 Status check_encrypted(std::string_view option, const Address& address, const NodeOptions& node) {
-  if (node.credentials || is_loopback(address)) return {};
+  if (node.access.credentials || is_loopback(address)) return {};
   return bad_private_role(
-      fmt::format("{} needs --trust beyond loopback ({}): on plain TCP, anyone who reads the links recovers "
-                  "inputs and weights",
-                  option, to_string(address)));
+      fmt::format("{} needs --trust beyond loopback ({}): its parties need an authority that none of them holds", option,
+                  to_string(address)));
 }
 
 }  // namespace
@@ -41,7 +40,7 @@ Status set_private_role(const PrivateNodeArguments& arguments, NodeOptions& node
     return bad_private_role("--private-models and --private-dealer need each other: only a trusted dealer keeps weights hidden");
   if (arguments.is_dealer) {
     if (!arguments.models.empty()) return bad_private_role("a dealer must see no weights: give --dealer or --private-models");
-    if (node.credentials && trust::is_shared(node.credentials->identity()))
+    if (node.access.credentials && trust::is_shared(node.access.credentials->identity()))
       return bad_private_role("--dealer needs a certificate of its own, not one that is valid for every node");
     node.is_dealer = true;
     return check_encrypted("--dealer", node.listen, node);

@@ -16,7 +16,7 @@ struct QuotaArguments {
 };
 
 void add_quota_options(CLI::App& command, QuotaArguments& arguments);
-// With TLS all quotas are set, and within the limits in `node`. Without it none is, and the flags are refused.
-Result<Quotas> quotas_of(const QuotaArguments& arguments, const NodeOptions& node, bool has_trust);
+// All quotas are set, and within the limits in `node`.
+Result<Quotas> quotas_of(const QuotaArguments& arguments, const NodeOptions& node);
 
 }  // namespace tideline::app

@@ -106,7 +106,7 @@ TaskCaller caller_of(const Context& context) {
                 bar->emplace(context);
                 print_note(context, text);
               },
-          .credentials = context.credentials};
+          .access = context.access()};
 }
 
 std::vector<std::string> codec_names(std::vector<std::string> before) {

@@ -13,7 +13,8 @@ void add_trust_option(CLI::App& command, Context& context) {
             if (folder.empty()) CLI::refuse("--trust", "the name of the folder is empty");
             context.trust_folder = folder;
           },
-          "Use mutual TLS, with the certificate, key and authority in this folder (docs/operate/security.md)")
+          "Use the certificate, key and authority in this folder instead of the account's, also on loopback "
+          "(docs/operate/security.md)")
       ->type_name("FOLDER");
   command
       .add_option_function<std::vector<std::string>>(

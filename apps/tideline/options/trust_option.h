@@ -4,11 +4,10 @@
 #include <functional>
 
 #include "command.h"
-#include "net/transport/tls.h"
 
 namespace tideline::app {
 
-// The command then uses make_node_transport(context.credentials).
+// The command then uses make_node_transport(context.access()).
 void add_trust_option(CLI::App& command, Context& context);
 
 // Runs a command with context.credentials opened from context.trust_folder, if that is set.

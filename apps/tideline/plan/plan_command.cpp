@@ -101,7 +101,7 @@ void print_run_command(const Context& context, const CLI::App& command, const Pl
   // Only fleets send a camera's own video, as a note says.
   if (std::ranges::count(answer.plan.codecs, "video") > 0) return;
   RunCommandLine line(command);
-  line.repeat({"--config", "--input", "--shape", "--cut-width", "--cluster", "--trust"});
+  line.repeat({"--config", "--input", "--shape", "--cut-width", "--cluster", "--trust", "--open-to"});
   // The command must mean the same on another host, and without the privacy settings that its cuts replace.
   if (line.has("--source") || count_gateways(answer.cluster) > 1)
     line.add("--source", answer.cluster.nodes[static_cast<std::size_t>(answer.cluster.source)].name);

@@ -114,7 +114,7 @@ Result<std::vector<double>> loads_of(const Context& context, const QuestionArgum
   TIDELINE_TRY(std::vector<double> shares, loads_of(given, names));
   if (std::find(is_asked.begin(), is_asked.end(), true) == is_asked.end()) return shares;
   shares.resize(names.size());
-  const auto tcp = make_node_transport(context.credentials);
+  const auto tcp = make_node_transport(context.access());
   const auto measured = measured_loads(cluster, *tcp, StepBar(context).control());
   for (std::size_t node = 0; node < names.size(); ++node) {
     if (!is_asked[node]) continue;

@@ -65,7 +65,7 @@ Status profile_nodes(Context& context, const ProfileNodesArguments& arguments) {
                                    .codecs = arguments.codecs,
                                    .anew = true,
                                    .policy = policy};
-  const auto transport = make_node_transport(context.credentials);
+  const auto transport = make_node_transport(context.access());
   TIDELINE_TRY(std::vector<SiteProfile> found,
                site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, StepBar(context).control()));
   for (const LoadedVariant& variant : loaded.variants) {

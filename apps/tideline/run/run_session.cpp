@@ -110,8 +110,8 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
 }
 
 Status checked_run(const CLI::App& command, RunArguments& arguments, const std::function<Status()>& body) {
-  constexpr std::array kNeedNodes{"--trust", "--corrected-plan", "--links", "--reach",
-                                  "--store", "--logs",           "--trace", "--compare"};
+  constexpr std::array kNeedNodes{"--trust", "--open-to", "--corrected-plan", "--links",  "--reach",
+                                  "--store", "--logs",    "--trace",          "--compare"};
   for (const std::string& flag : command.given_options())
     if (arguments.cluster.empty() && std::ranges::count(kNeedNodes, flag) > 0) CLI::refuse(flag, "needs --cluster FILE");
   // An unset shell variable must not move the model into this process.

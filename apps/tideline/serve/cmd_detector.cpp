@@ -63,7 +63,7 @@ Result<frigate::ServiceOptions> detector_options(const DetectorArguments& argume
     return detector_usage("the detector reads its files more than once, so none can be standard input");
   if (arguments.task.cluster.empty() && context.credentials) return detector_usage("--trust needs --cluster");
   frigate::ServiceOptions options{
-      .detector = {.task = arguments.task, .credentials = context.credentials, .threads = arguments.threads.value_or(0)}};
+      .detector = {.task = arguments.task, .access = context.access(), .threads = arguments.threads.value_or(0)}};
   adapt_if_possible(options.detector.task);
   TIDELINE_CHECK_OK(check_task(options.detector.task));
   TIDELINE_TRY(options.detector.timeout, parse_latency(arguments.timeout));

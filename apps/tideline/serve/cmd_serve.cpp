@@ -15,6 +15,7 @@
 #include "core/platform/host.h"
 #include "models/hub/reference.h"
 #include "models/load/config_lookup.h"
+#include "net/access/account_upkeep.h"
 #include "options/http_options.h"
 #include "options/hub_models.h"
 #include "options/log_option.h"
@@ -75,7 +76,7 @@ Status place_served_models(const ServeArguments& arguments, const Context& conte
 }
 
 Result<serve::ServeOptions> serve_options_of(const ServeArguments& arguments, const Context& context) {
-  serve::ServeOptions options{.task = arguments.task, .credentials = context.credentials};
+  serve::ServeOptions options{.task = arguments.task, .access = context.access()};
   TIDELINE_CHECK_OK(place_served_models(arguments, context, options));
   options.queue.waiting = static_cast<std::size_t>(arguments.queue);
   TIDELINE_TRY(options.request_bytes_max, parse_bytes(arguments.request_bytes));
@@ -118,6 +119,7 @@ Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& 
   TIDELINE_TRY(serve::Repository repository, served_models(arguments, given, path));
   if (std::error_code ignored; !arguments.config.empty() && std::filesystem::is_directory(path, ignored))
     CLI::refuse("--config", "needs one MODEL");
+  const auto upkeep = options.task.cluster.empty() ? nullptr : std::make_unique<account::Upkeep>(context.access());
   serve::InferenceService service(repository, options, std::move(hosts), context.credentials);
   // It listens while the models load, so that liveness probes pass. Its destructor drains.
   TIDELINE_TRY(const auto server,

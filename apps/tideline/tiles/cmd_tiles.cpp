@@ -347,7 +347,7 @@ void add_tiles_command(CLI::App& app, Context& context) {
   add_log_level_option(command);
   on_run(command, context, [&context, &command, arguments]() -> Status {
     for (const char* name :
-         {"--rate", "--camera-timeout", "--duration", "--drop", "--save-output", "--events", "--trust", "--source"})
+         {"--rate", "--camera-timeout", "--duration", "--drop", "--save-output", "--events", "--trust", "--open-to", "--source"})
       if (arguments->run.cluster.empty() && command.get_option(name)->count() > 0)
         CLI::refuse(name, "needs a run on nodes: add --cluster FILE");
     refuse_neuron_conflicts(command, *arguments);

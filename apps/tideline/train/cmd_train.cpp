@@ -52,7 +52,7 @@ Status become_trainer(const Context& context, const TrainArguments& arguments) {
                                     {"--rtt", &arguments.rtt}})
     if (!value->empty()) words.insert(words.end(), {name, *value});
   if (arguments.slowdown != 1) words.insert(words.end(), {"--slowdown", fmt::format("{}", arguments.slowdown)});
-  if (!context.trust_folder.empty()) words.push_back("--trust=" + context.trust_folder);
+  std::ranges::copy(access_words(context.access()), std::back_inserter(words));
   if (context.quiet) words.emplace_back("--quiet");
   pass_on_log_level(words);
   std::vector<char*> argv;

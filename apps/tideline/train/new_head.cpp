@@ -170,7 +170,7 @@ Status run_new_head(const Context& context, const NewHeadArguments& arguments, c
   request.out = out;
   request.cluster = common.cluster;
   request.quorum = arguments.quorum.value_or(request.quorum);
-  request.credentials = context.credentials;
+  request.access = context.access();
   request.note = [&](const std::string& text) { print_note(context, text); };
   TIDELINE_CHECK_OK(fetch_model(context, model));
   ModelArguments given{.model = model, .config = arguments.config, .threads = request.threads, .needs_labels = false};

@@ -11,6 +11,7 @@
 #include "core/base/text.h"
 #include "core/base/units.h"
 #include "core/platform/private_file.h"
+#include "net/access/account.h"
 #include "net/authority/authority.h"
 #include "net/authority/issuer.h"
 #include "net/authority/join.h"
@@ -35,7 +36,7 @@ struct TrustArguments {
   std::string issuer;
   std::string serial;
   std::string listen = "127.0.0.1:7410";
-  std::string token_file;
+  std::string token_file = "-";
   std::string timeout = "30s";
   std::vector<std::string> hosts;
   bool all = false;
@@ -139,12 +140,16 @@ Status trust_join(const TrustArguments& options, const Context& context) {
   if (context.quiet) set_default_log_level(LogLevel::kError);
   TIDELINE_TRY(const Address issuer, authority::parse_issuer(options.issuer));
   TIDELINE_TRY(const Millis timeout, parse_seconds(options.timeout));
+  if (options.out.empty() && account::has_invited())
+    return with_fix({ErrorCode::kInvalidArgument, "this account has invited machines, which would no longer know it"},
+                    "join into a folder with --out, and use that with --trust");
+  TIDELINE_TRY(const std::string folder, options.out.empty() ? account::joined_folder() : options.out);
   const authority::JoinOptions joining{.issuer = issuer,
                                        .token_file = options.token_file,
-                                       .folder = options.out,
+                                       .folder = folder,
                                        .patience = std::chrono::duration_cast<Nanos>(timeout)};
   TIDELINE_TRY(const trust::Identity identity, authority::join(joining, context.interrupted));
-  print_new_folder(context, options.out, identity);
+  print_new_folder(context, folder, identity);
   return {};
 }
 
@@ -219,12 +224,17 @@ void add_trust_command(CLI::App& app, Context& context) {
   add_log_level_option(*serve);
 
   auto* join = add("join", "Create a key on this host, and exchange a token for its certificate",
-                   "Examples:\n  tideline trust join 192.0.2.30:7410 --token-file laptop.token --out laptop-trust", trust_join);
-  join->add_option("issuer", options->issuer, "HOST:PORT of `tideline trust serve`")->required();
-  join->add_option("--token-file", options->token_file, "File with a token from `tideline trust token`; -: standard input")
-      ->type_name("FILE")
+                   "Examples:\n  tideline trust join 192.0.2.10:7410\n"
+                   "  tideline trust join 192.0.2.30:7410 --token-file laptop.token --out laptop-trust",
+                   trust_join);
+  join->add_option("issuer", options->issuer, "HOST:PORT that `tideline fleet invite` has printed, or of `tideline trust serve`")
       ->required();
-  join->add_option("--out", options->out, "The trust folder to write")->type_name("FOLDER")->required();
+  join->add_option("--token-file", options->token_file, "File with the token; -: standard input")
+      ->type_name("FILE")
+      ->capture_default_str();
+  join->add_option("--out", options->out,
+                   "The trust folder to write (default: the account's, which commands use without --trust)")
+      ->type_name("FOLDER");
   join->add_option("--timeout", options->timeout, "How long to retry an unreachable issuer")
       ->type_name("DURATION")
       ->capture_default_str();

@@ -163,7 +163,7 @@ Status count_kept_blocks(const Context& context, const ModelArguments& model, Ta
 Result<fleet::LoadedFleet> load_when_measured(Context context, const std::string& folder, double profile_seconds) {
   TIDELINE_TRY(const auto host, open_host(context, site::path_in(folder, site::kFleetFile)));
   host->ignore_running_node();
-  const TaskCaller silent{.control = {.cancel = context.interrupted}, .credentials = context.credentials};
+  const TaskCaller silent{.control = {.cancel = context.interrupted}, .access = context.access()};
   TIDELINE_TRY(const fleet::Fleet parsed, host->load_fleet(context.interrupted));
   TIDELINE_CHECK_OK(fleet::check_fleet_zones(parsed));
   Backoff backoff(std::chrono::seconds(1), std::chrono::seconds(10));

@@ -124,10 +124,10 @@ Status BudgetedRun::revise(const BudgetOffer& offer) {
     Task task;
     std::unique_ptr<HostedTask> hosted = nullptr;
   };
-  const TaskCaller caller{.control = {.cancel = stop_}, .credentials = task_.credentials};
+  const TaskCaller caller{.control = {.cancel = stop_}, .access = task_.access};
   TIDELINE_TRY(LoadedModel loaded, copy_without_variants(task_.loaded, budget_.arguments.threads));
   const auto next = std::make_shared<Revision>(
-      Revision{{.spec = task_.spec, .loaded = std::move(loaded), .cluster = task_.cluster, .credentials = task_.credentials}});
+      Revision{{.spec = task_.spec, .loaded = std::move(loaded), .cluster = task_.cluster, .access = task_.access}});
   Task& task = next->task;
   task.refused_video = refused_video_;
   use_loss_budget(offer, task.loaded, task.spec.choice);

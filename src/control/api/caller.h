@@ -6,17 +6,14 @@
 #include <string>
 
 #include "core/base/control.h"
+#include "net/access/node_access.h"
 
 namespace tideline {
-
-namespace trust {
-class Credentials;
-}
 
 struct TaskCaller {
   Control control = {};
   std::function<void(const std::string&)> note = [](const std::string&) {};  // what was assumed or left out
-  std::shared_ptr<trust::Credentials> credentials = nullptr;                 // null: plain TCP
+  NodeAccess access = {};
 };
 
 }  // namespace tideline

@@ -6,7 +6,7 @@
 
 #include "control/api/caller.h"
 #include "control/api/site_profiles.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 #include "planning/profile/short_profile.h"
 
 namespace tideline {
@@ -20,7 +20,7 @@ inline Result<std::vector<std::string>> confirming_profiles(const TaskCaller& ca
   // A user may name profiles to keep the sample from the nodes. Only the host of that profile is asked for a full one.
   if (options.time <= kShortProfileTime) options.policy = {.kept_blocks = 1};
   const auto found =
-      site_profiles(cluster, nodes, arguments, loaded, *make_node_transport(caller.credentials), options, caller.control);
+      site_profiles(cluster, nodes, arguments, loaded, *make_node_transport(caller.access), options, caller.control);
   TIDELINE_CHECK_OK(caller.control.check());
   std::vector<std::string> files(nodes.size());
   for (std::size_t i = 0; found && i < nodes.size(); ++i) {

@@ -23,7 +23,7 @@
 #include "models/load/unsplit.h"
 #include "models/load/variants.h"
 #include "models/model/file_facts.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 #include "planning/choose/layer_text.h"
 #include "planning/profile/variant_profiles.h"
 #include "planning/task/options.h"
@@ -126,7 +126,7 @@ struct Deployment::State {
   // One of the two.
   std::shared_ptr<const HostedTask> hosted = nullptr;
   std::shared_ptr<BudgetedRun> budgeted = nullptr;
-  const std::unique_ptr<Transport> transport = make_node_transport(task->credentials);
+  const std::unique_ptr<Transport> transport = make_node_transport(task->access);
   std::unique_ptr<ClusterClient> prober = nullptr;  // null without a cluster
   CallerInputs of_caller = {};
   // For a request without the optional inputs.

@@ -56,7 +56,7 @@ struct DeploymentOptions {
   // to the source. Not with tiles.
   bool adapt = false;
   Millis switch_interval{5000};  // the least time before a planned switch
-  std::string trust{};           // as `--trust`: the folder with this caller's certificate, for nodes that require TLS
+  std::string trust{};           // as `--trust`: the folder with this caller's certificate; empty: the account's
   // Dimensions that neither the model nor `shapes` fix may differ between requests. A `sample` fixes them unless this is set.
   bool dynamic_shapes = false;
   // Requests come from unrelated clients. A gate that cannot work, such as a motion filter, is switched off with a note.
@@ -74,6 +74,7 @@ struct DeploymentOptions {
   double rate_per_s = 0;             // that plans should keep up with; 0: unknown
   // Any option of docs/reference/feature-support.md, as text: {{"then", "plates.onnx"}, {"events", "mqtt://broker/yard"}}.
   std::vector<std::pair<std::string, std::string>> settings{};
+  std::vector<std::string> open_to{};  // as `--open-to`: the networks whose nodes are called unencrypted
 };
 
 class Deployment {

@@ -49,6 +49,7 @@ TaskSpec spec_of(const DeploymentOptions& options) {
   refuse(!(options.timeout.count() > 0), "a timeout must be above 0");
   refuse(is_local && options.profiles_on_nodes, "`profiles_on_nodes` needs `cluster`");
   refuse(is_local && !options.trust.empty(), "`trust` needs `cluster`");
+  refuse(!options.open_to.empty() && (is_local || !options.trust.empty()), "`open_to` needs `cluster`, and no `trust`");
   refuse(!is_local && (options.threads != 0 || options.concurrent_runs != 1),
          "`threads` and `concurrent_runs` are for a model in this process: with a cluster, set them on its nodes");
   return spec;
@@ -64,8 +65,11 @@ EngineOptions local_engine(int threads, int concurrent_runs) {
 
 Result<Deployment> Deployment::open(const DeploymentOptions& options, const Control& control) {
   TaskCaller caller{.control = control};
+  auto networks = parse_networks(options.open_to);
+  if (!networks) return with_context(networks.error(), "`open_to`");
+  caller.access.open_to = std::move(*networks);
   if (!options.trust.empty() && !options.cluster.empty()) {
-    TIDELINE_TRY(caller.credentials, authority::open_renewing(options.trust));
+    TIDELINE_TRY(caller.access.credentials, authority::open_renewing(options.trust));
   }
   Result<Deployment> opened = open_deployment(spec_of(options), caller);
   return opened ? std::move(opened) : respelled(opened.error(), kAtLibrary);

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "control/api/open_deployment.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 #include "runtime/executors/private_executor.h"
 
 namespace tideline {
@@ -87,7 +87,7 @@ Result<cascade::Cascade> HostedTask::host_second(const Task& first, const Cluste
 
 Result<std::unique_ptr<HostedTask>> HostedTask::open(const Task& task, const Hosting& hosting, const Control& control) {
   auto hosted = std::make_unique<HostedTask>();
-  hosted->transport_ = make_node_transport(task.credentials);
+  hosted->transport_ = make_node_transport(task.access);
   TIDELINE_TRY(hosted->deployed_, hosted->deploy(task, hosting, host_options(task, hosting), control, hosted->first_));
   std::optional<cascade::Cascade> second;
   if (const Task& first = hosting.with_second_of != nullptr ? *hosting.with_second_of : task; first.second) {

@@ -180,7 +180,7 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
     TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.cluster, task.loaded, task.spec.choice, caller,
                                         known.has(Feature::kVerify) ? FirstFit::kAlways : checked));
   }
-  task.credentials = caller.credentials;
+  task.access = caller.access;
   task.live = std::move(live);
   return std::make_unique<Task>(std::move(task));
 }

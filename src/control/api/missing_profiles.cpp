@@ -12,7 +12,7 @@
 #include "core/base/error_kinds.h"
 #include "core/base/text.h"
 #include "models/load/inputs.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/named_profiles.h"
 
@@ -51,7 +51,7 @@ FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec,
         .may_be_short = !confirms && refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax,
         .policy = arguments.policy};
     if (confirms) return confirming_profiles(caller, cluster, nodes, arguments.model, loaded, options);
-    const auto transport = make_node_transport(caller.credentials);
+    const auto transport = make_node_transport(caller.access);
     const auto found = is_local ? local_profiles(cluster, nodes, loaded, options, control)
                                 : site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, control);
     std::vector<std::string> files(nodes.size());
@@ -70,11 +70,11 @@ FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec,
     }
     note_profiles(caller, *found, folder, loaded.model.graph().name, options.may_be_short);
     if (options.may_be_short && std::ranges::any_of(*found, &SiteProfile::is_short))
-      *refine = [credentials = caller.credentials, cancel = control.cancel, cluster, nodes, model = arguments.model, &loaded,
-                 options, earlier = *refine] {
+      *refine = [access = caller.access, cancel = control.cancel, cluster, nodes, model = arguments.model, &loaded, options,
+                 earlier = *refine] {
         // The model comes before its variants.
         if (earlier) earlier();
-        (void)site_profiles(cluster, nodes, model, loaded, *make_node_transport(credentials), options, {.cancel = cancel});
+        (void)site_profiles(cluster, nodes, model, loaded, *make_node_transport(access), options, {.cancel = cancel});
       };
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       files[i] = (*found)[i].file;

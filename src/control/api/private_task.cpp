@@ -53,16 +53,16 @@ Result<LoadedPrivateModel> load_and_split(const TaskCaller& caller, ModelArgumen
   return LoadedPrivateModel{std::move(loaded), std::move(parts)};
 }
 
-// Anyone who reads the dealer's links can unmask everything.
+// Anyone who can read the dealer's links or pose as the dealer can unmask everything, and so can an account's own authority.
 Status check_private_links(const TaskCaller& caller, const PrivateRoles& roles) {
-  if (caller.credentials) return {};
+  if (caller.access.credentials) return {};
   for (const Address& address :
        {address_over(roles.device_to_server, roles.server), address_over(roles.device_to_dealer, roles.dealer),
         address_over(roles.server_to_dealer, roles.dealer)})
     if (!is_loopback(address))
       return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("--private needs --trust to reach {}: on plain TCP, anyone who reads the links recovers the input "
-                               "and the weights (docs/operate/certificates.md)",
+                   fmt::format("--private needs --trust to reach {}: its parties need an authority that none of them holds "
+                               "(docs/operate/certificates.md)",
                                to_string(address))};
   return {};
 }
@@ -76,7 +76,7 @@ void note_private_limits(const TaskCaller& caller, const PrivateRun& run, bool i
   }
   if (run.model.server)
     caller.note("this is a trial: this process has all weights. To hide them, run the public file of `plan --private`");
-  if (!caller.credentials)
+  if (!caller.access.credentials)
     caller.note("without --trust the links are not encrypted: this machine's administrator can read input and weights");
   else if (roles.server.host == roles.dealer.host)
     caller.note("server and dealer have the same host: its owner can recover the input");

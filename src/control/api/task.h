@@ -13,6 +13,7 @@
 
 #include "control/api/caller.h"
 #include "control/api/found_config.h"
+#include "net/access/node_access.h"
 #include "planning/choose/refused_video.h"
 #include "planning/task/task_spec.h"
 #include "runtime/pipeline/live_input.h"
@@ -25,7 +26,7 @@ struct Task {
   TaskSpec spec;  // with the files that its names have been resolved to
   LoadedModel loaded;
   Cluster cluster = {};  // without nodes: this process
-  std::shared_ptr<trust::Credentials> credentials = nullptr;
+  NodeAccess access = {};
   std::unique_ptr<LiveInput> live = nullptr;        // null: the inputs are files, or a caller submits them
   std::shared_ptr<PrivateRun> two_party = nullptr;  // without its transports
   // Temporary files that `spec` names.

@@ -6,7 +6,7 @@
 #include "core/base/refusals.h"
 #include "core/platform/temp_folder.h"
 #include "models/zoo/zoo.h"
-#include "net/transport/tls.h"
+#include "net/transport/transport.h"
 #include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
@@ -78,7 +78,7 @@ class CoordinatorTest : public testing::Test {
   const FleetGroups groups_ = {};
   std::atomic<bool> is_cloud_up_ = true;
   const std::shared_ptr<FakeHost> host_ = std::make_shared<FakeHost>();
-  const std::unique_ptr<Transport> transport_ = make_node_transport(nullptr);
+  const std::unique_ptr<Transport> transport_ = make_tcp_transport({});
   std::unique_ptr<Coordinator> coordinator_;
 };
 

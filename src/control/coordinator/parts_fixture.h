@@ -11,7 +11,7 @@
 #include "core/base/hash.h"
 #include "core/platform/temp_folder.h"
 #include "models/zoo/zoo.h"
-#include "net/transport/tls.h"
+#include "net/transport/transport.h"
 #include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
@@ -172,7 +172,7 @@ class PartsTest : public testing::Test {
   const TempFolder folder_ = TempFolder::make("parts").value();
   std::vector<LoadedModel> models_;
   const FleetGroups groups_ = {};
-  const std::unique_ptr<Transport> transport_ = make_node_transport(nullptr);
+  const std::unique_ptr<Transport> transport_ = make_tcp_transport({});
   std::map<std::string, std::shared_ptr<RecordingHost>> hosts_;
   std::shared_ptr<Director> director_;
 };

@@ -17,7 +17,7 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "models/zoo/zoo.h"
-#include "net/transport/tls.h"
+#include "net/transport/transport.h"
 #include "planning/fleet/test_site.h"
 
 namespace tideline::fleet {
@@ -67,7 +67,7 @@ struct Fixtures {
   const TempFolder folder = TempFolder::make("recovery").value();
   std::vector<LoadedModel> models;
   const FleetGroups groups = {};
-  const std::unique_ptr<Transport> transport = make_node_transport(nullptr);
+  const std::unique_ptr<Transport> transport = make_tcp_transport({});
 };
 
 class Simulation {

@@ -5,6 +5,7 @@
 #include <openssl/x509.h>
 
 #include "control/doctor/checks.h"
+#include "core/base/text.h"
 #include "core/platform/files.h"
 #include "net/trust/certificate.h"
 #include "net/trust/credentials.h"
@@ -50,23 +51,10 @@ void check_authority(Examination& examination, const std::string& folder) {
                "create a new authority, and issue all certificates again (docs/operate/certificates.md)");
 }
 
-// An address at which other machines reach the node.
-std::optional<Address> exposed_address(const Examination& examination, std::size_t index) {
-  const Node& node = examination.cluster.nodes[index];
-  const Survey& survey = examination.report.survey;
-  if (Address own{node.host, node.port}; !survey.nodes[index].direct_error && !is_loopback(own)) return own;
-  for (std::size_t i = 0; i < survey.links.size(); ++i) {
-    const Link& link = examination.cluster.links[i];
-    if (static_cast<std::size_t>(link.to) != index || !survey.links[i].is_tried || survey.links[i].error) continue;
-    if (Address over = examination.address_over(link); !is_loopback(over)) return over;
-  }
-  return std::nullopt;
-}
-
 }  // namespace
 
 void check_own_certificate(Examination& examination) {
-  const auto& credentials = examination.options.credentials;
+  const auto credentials = shown_credentials(examination.options.access);
   if (!credentials) return;
   const trust::Identity own = credentials->identity();
   const std::string renew = reissue(own.name, own.role, credentials->folder());
@@ -88,14 +76,10 @@ void check_node_certificates(Examination& examination) {
     const std::string& name = examination.cluster.nodes[i].name;
     const std::optional<NodeReply>& reply = examination.report.survey.nodes[i].reply;
     if (!reply) continue;
-    if (!examination.options.credentials) {
-      if (const auto address = exposed_address(examination, i))
-        examination.add(
-            Severity::kWarning, Check::kCertificate, name,
-            fmt::format("accepts plain connections at {}: anyone who reaches that port can use it", to_string(*address)),
-            "start all nodes with --trust (docs/operate/security.md)");
-      continue;
-    }
+    if (!reply->status.open_to.empty())
+      examination.add(Severity::kNote, Check::kCertificate, name,
+                      fmt::format("is open to {}, unencrypted and without a certificate", printable(reply->status.open_to)),
+                      "none if that network is private; otherwise admit its machines (docs/operate/security.md)");
     if (reply->status.certificate_expiry_unix_s == 0) continue;
     const trust::WallTime expiry(std::chrono::seconds(static_cast<std::int64_t>(reply->status.certificate_expiry_unix_s)));
     examination.report.nodes[i].certificate_expiry = expiry;
@@ -103,7 +87,7 @@ void check_node_certificates(Examination& examination) {
     check_expiry(examination, name, "the certificate",
                  reply->identity ? std::optional(reply->identity->not_before) : std::nullopt, expiry,
                  reissue(is_shared ? reply->identity->name : name, trust::Role::kNode, "FOLDER") +
-                     ". A node that has joined needs `tideline trust serve`");
+                     ". A node that has joined needs its issuer");
   }
 }
 

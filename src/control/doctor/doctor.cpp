@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "control/doctor/checks.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 
 namespace tideline::doctor {
 
@@ -36,7 +36,7 @@ std::string rough_duration(std::chrono::seconds time) {
 }
 
 Result<Report> examine(const Cluster& cluster, const Options& options, const Control& control) {
-  const auto transport = make_node_transport(options.credentials);
+  const auto transport = make_node_transport(options.access);
   Examination examination{cluster, options, control, *transport,
                           Report{.survey = survey_cluster(*transport, cluster, SurveyScope::kPaths, control.cancel)}};
   examination.report.nodes.resize(cluster.nodes.size());

@@ -1,7 +1,7 @@
 // Checks a running cluster against its file: reachability, versions, clocks, certificates, disks, settings and links. It changes
 // nothing on the nodes. docs/reference/doctor.md lists the checks and their thresholds. Stateless; thread-safe.
 //
-//   TIDELINE_TRY(const doctor::Report report, doctor::examine(cluster, {.credentials = credentials}, control));
+//   TIDELINE_TRY(const doctor::Report report, doctor::examine(cluster, {.access = access}, control));
 //   for (const doctor::Finding& finding : report.findings) fmt::print("{}: {}\n", finding.message, finding.fix);
 #pragma once
 
@@ -13,13 +13,10 @@
 
 #include "core/base/control.h"
 #include "core/base/result.h"
+#include "net/access/node_access.h"
 #include "net/client/link_speed.h"
 #include "net/health/survey.h"
 #include "planning/cluster/cluster.h"
-
-namespace tideline::trust {
-class Credentials;
-}
 
 namespace tideline::doctor {
 
@@ -57,7 +54,7 @@ struct Report {
 };
 
 struct Options {
-  std::shared_ptr<trust::Credentials> credentials = nullptr;  // null: plain TCP
+  NodeAccess access = {};
   bool measures_links = true;
 };
 

@@ -54,7 +54,7 @@ void check_links(Examination& examination) {
   if (links.empty()) return;
   if (!examination.options.measures_links)
     return examination.add(Severity::kNote, Check::kLink, kAllLinks, "links were not measured", "omit --no-links");
-  if (const auto& credentials = examination.options.credentials;
+  if (const auto& credentials = examination.options.access.credentials;
       credentials && credentials->identity().role == trust::Role::kObserver)
     return examination.add(Severity::kNote, Check::kLink, kAllLinks,
                            "links were not measured: an observer may not send test data",

@@ -9,30 +9,6 @@
 namespace tideline::doctor {
 namespace {
 
-// By node: whether it has replied over plain TCP, and not over TLS. Only a status request is sent. It tells a node without TLS
-// from a dead one, which the failed handshake cannot.
-std::vector<bool> plain_replies(const Examination& examination) {
-  std::vector<bool> replies(examination.cluster.nodes.size(), false);
-  Cluster silent;
-  std::vector<std::size_t> indices;
-  for (std::size_t i = 0; i < replies.size(); ++i) {
-    if (!examination.options.credentials || examination.report.survey.nodes[i].reply) continue;
-    silent.nodes.push_back(examination.cluster.nodes[i]);
-    indices.push_back(i);
-  }
-  if (indices.empty()) return replies;
-  const Survey survey = survey_cluster(*make_node_transport(nullptr), silent, SurveyScope::kPaths, examination.control.cancel);
-  for (std::size_t i = 0; i < indices.size(); ++i) replies[indices[i]] = survey.nodes[i].reply.has_value();
-  return replies;
-}
-
-void add_plain_node(Examination& examination, const Node& node) {
-  examination.add(Severity::kDenied, Check::kCertificate, node.name, "runs without TLS: anyone who reaches its port can use it",
-                  fmt::format("issue it a certificate (`tideline trust issue DIR {} --role node --out FOLDER`), and "
-                              "restart it with --trust FOLDER",
-                              node.name));
-}
-
 // The error of a direct connection without its fix, for which a finding has its own field.
 std::string at_address(const Node& node, const Error& error) {
   return fmt::format("cannot {} node '{}' at {}: {}", is_denial(error.code) ? "use" : "reach", node.name,
@@ -50,7 +26,7 @@ void add_denial(Examination& examination, const Node& node, const Error& error, 
                                        node.name));
   if (!error.fix.empty()) return examination.add(Severity::kDenied, Check::kCertificate, node.name, message, error.fix);
   examination.add(Severity::kDenied, Check::kCertificate, node.name, message,
-                  examination.options.credentials
+                  examination.options.access.credentials
                       ? fmt::format("compare `tideline trust show FOLDER` here and on '{0}': both need the same authority and "
                                     "a correct clock, and its certificate needs the name '{0}' and the role node",
                                     node.name)
@@ -70,12 +46,11 @@ std::string fix_for_silent(const Node& node, const Error& error, bool has_tls) {
   }
 }
 
-void check_node(Examination& examination, std::size_t index, bool is_plain) {
+void check_node(Examination& examination, std::size_t index) {
   const Cluster& cluster = examination.cluster;
   const Node& node = cluster.nodes[index];
   const SurveyedNode& seen = examination.report.survey.nodes[index];
   if (!seen.direct_error) return;
-  if (is_plain) return add_plain_node(examination, node);
   if (seen.reply && !is_denial(*seen.direct_error))
     return examination.add(
         Severity::kNote, Check::kReachability, node.name,
@@ -95,7 +70,7 @@ void check_node(Examination& examination, std::size_t index, bool is_plain) {
                            fmt::format("repair '{}' first", cluster.nodes[*seen.hidden_by].name));
   // The direct error has the address and the system's reason, which a forwarding node withholds.
   examination.add(Severity::kUnreachable, Check::kReachability, node.name, at_address(node, *seen.direct_error),
-                  fix_for_silent(node, *seen.direct_error, examination.options.credentials != nullptr));
+                  fix_for_silent(node, *seen.direct_error, examination.options.access.credentials != nullptr));
 }
 
 // A remote node that is given a loopback address calls its own machine, where it may find itself.
@@ -162,8 +137,7 @@ void check_link(Examination& examination, std::size_t index, bool is_planned) {
 }  // namespace
 
 void check_reachability(Examination& examination) {
-  const auto plain = plain_replies(examination);
-  for (std::size_t i = 0; i < plain.size(); ++i) check_node(examination, i, plain[i]);
+  for (std::size_t i = 0; i < examination.cluster.nodes.size(); ++i) check_node(examination, i);
   const std::vector<bool> is_planned = planned_links(examination.cluster);
   for (std::size_t i = 0; i < is_planned.size(); ++i) check_link(examination, i, is_planned[i]);
 }

@@ -25,6 +25,7 @@
 #include "core/platform/open_files.h"
 #include "core/platform/thread_pool.h"
 #include "models/hub/resolve.h"
+#include "net/authority/issuer_address.h"
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/camera/first_frame.h"
 #include "runtime/readings/broker_reader.h"
@@ -270,7 +271,7 @@ void check_addresses(const std::string& file, const Cluster& cluster, Report& re
         finding.fix += fmt::format(". If its address has changed, run `{} {} --address NEW_ADDRESS`", invite, node.name);
   }
   const auto issuer = site::issuer_address(*folder);
-  if (!issuer || !*issuer || site::check_issuer_host(**issuer)) return;
+  if (!issuer || !*issuer || authority::check_issuer_host(**issuer)) return;
   report.findings.push_back(
       {Severity::kFailed, Check::kCertificate, std::string(kThisMachine),
        fmt::format("cannot listen at {}, so nodes cannot join, renew their certificates or fetch revocations",

@@ -85,8 +85,8 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
   if (!options.task.cluster.empty()) {
     task = options.task;
     task.inputs.model = model;
-    detector->offload_ = std::make_unique<Offload>(std::move(task), options.credentials,
-                                                   cluster_timeout(options.timeout, local_run), name, is_unchanged);
+    detector->offload_ = std::make_unique<Offload>(std::move(task), options.access, cluster_timeout(options.timeout, local_run),
+                                                   name, is_unchanged);
   }
   return detector;
 }

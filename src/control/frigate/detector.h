@@ -12,6 +12,7 @@
 #include "control/frigate/offload.h"
 #include "control/lifecycle/model_slot.h"
 #include "core/platform/temp_folder.h"
+#include "net/access/node_access.h"
 
 namespace tideline::frigate {
 
@@ -25,7 +26,7 @@ struct ModelPaths {
 
 struct DetectorOptions {
   TaskSpec task = {};  // without its files; it applies to the cluster
-  std::shared_ptr<trust::Credentials> credentials = nullptr;
+  NodeAccess access = {};
   int threads = 0;      // of a local run; 0: all cores
   Millis timeout{200};  // Frigate's
 };

@@ -9,10 +9,9 @@
 
 namespace tideline::frigate {
 
-Offload::Offload(TaskSpec task, std::shared_ptr<trust::Credentials> credentials, Millis timeout, std::string name,
-                 std::function<bool()> is_unchanged)
+Offload::Offload(TaskSpec task, NodeAccess access, Millis timeout, std::string name, std::function<bool()> is_unchanged)
     : task_(std::move(task)),
-      credentials_(std::move(credentials)),
+      access_(std::move(access)),
       timeout_(timeout),
       name_(std::move(name)),
       is_unchanged_(std::move(is_unchanged)) {
@@ -38,11 +37,11 @@ std::optional<Deployment::Answer> Offload::run(const std::vector<Tensor>& inputs
 
 Status Offload::try_cluster(const CancelToken& stop) {
   if (!deployment_) {
-    const TaskCaller caller{.control = {.cancel = stop}, .credentials = credentials_};
+    const TaskCaller caller{.control = {.cancel = stop}, .access = access_};
     const Error changed{ErrorCode::kNotFound, "the model's files have changed since it was loaded"};
     if (!is_unchanged_()) return changed;
     // Profiling this host in their place would take the processor from the local runs at every attempt.
-    TIDELINE_CHECK_OK(reach_all_nodes(task_, credentials_, stop));
+    TIDELINE_CHECK_OK(reach_all_nodes(task_, access_, stop));
     TIDELINE_TRY(Deployment opened, open_deployment(task_, caller));
     if (!is_unchanged_()) return changed;
     for (const std::string& note : opened.notes()) log(LogLevel::kInfo, fmt::format("{}: {}", name_, note));

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "control/api/open_deployment.h"
+#include "net/access/node_access.h"
 #include "net/health/health_monitor.h"
 
 namespace tideline::frigate {
@@ -19,8 +20,7 @@ namespace tideline::frigate {
 class Offload {
  public:
   // `name` is for the log. `is_unchanged`: whether the files are still those of the local copy; no others are deployed.
-  Offload(TaskSpec task, std::shared_ptr<trust::Credentials> credentials, Millis timeout, std::string name,
-          std::function<bool()> is_unchanged);
+  Offload(TaskSpec task, NodeAccess access, Millis timeout, std::string name, std::function<bool()> is_unchanged);
 
   // Nothing: run it locally.
   std::optional<Deployment::Answer> run(const std::vector<Tensor>& inputs);
@@ -31,7 +31,7 @@ class Offload {
   Status try_cluster(const CancelToken& stop);
 
   const TaskSpec task_;
-  const std::shared_ptr<trust::Credentials> credentials_;
+  const NodeAccess access_;
   const Millis timeout_;
   const std::string name_;
   const std::function<bool()> is_unchanged_;

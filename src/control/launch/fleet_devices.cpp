@@ -11,7 +11,7 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "models/load/sample_picture.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 #include "planning/choose/profile_file.h"
 #include "planning/profile/profile.h"
 
@@ -27,7 +27,7 @@ Result<std::vector<Millis>> measure_devices(const TaskCaller& caller, const Flee
   const std::vector<std::size_t> nodes(devices.begin(), devices.end());
   TIDELINE_TRY(const LoadedModel loaded, load_camera_model(group.device, caller.control));
   const SiteProfileOptions options{.folder = profiles_folder(fleet.cluster_file), .time = Millis{seconds * 1e3}, .codecs = {}};
-  const auto transport = make_node_transport(caller.credentials);
+  const auto transport = make_node_transport(caller.access);
   TIDELINE_TRY(const std::vector<SiteProfile> found,
                is_local ? local_profiles(fleet.cluster, nodes, loaded, options, caller.control)
                         : site_profiles(fleet.cluster, nodes, group.device, loaded, *transport, options, caller.control));

@@ -278,7 +278,7 @@ Result<CoordinatorSetup> load_coordinator_setup(const TaskCaller& caller, Fleet 
                          .plan = plan,
                          .pending_profiles = loaded->pending,
                          .owner = loaded,
-                         .credentials = caller.credentials,
+                         .credentials = shown_credentials(caller.access),
                          .meter = std::move(meter)};
   if (!budgets.empty()) setup.budgets = std::make_shared<const std::vector<KeptBudget>>(std::move(budgets));
   return setup;

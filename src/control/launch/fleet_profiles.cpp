@@ -13,7 +13,7 @@
 #include "core/base/text.h"
 #include "models/load/variants.h"
 #include "models/load/weight_bytes.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 #include "planning/fleet/task_variants.h"
 
 namespace tideline::fleet {
@@ -97,7 +97,7 @@ Cluster without_optional_servers(Fleet fleet, std::size_t model, const std::vect
 
 Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& fleet, Profiling profiling, double seconds) {
   const std::string folder = profiles_folder(fleet.cluster_file);
-  const auto transport = make_node_transport(caller.credentials);
+  const auto transport = make_node_transport(caller.access);
   // A node that a model has to do without for now is still asked for its variants.
   const Fleet asked = fleet;
   const bool is_start = profiling == Profiling::kToStart || profiling == Profiling::kToEdit;

@@ -1,16 +1,16 @@
 #include "control/lifecycle/reach_nodes.h"
 
+#include "net/access/node_access.h"
 #include "net/client/client.h"
-#include "net/transport/tls.h"
 
 namespace tideline {
 
-Status reach_all_nodes(const TaskSpec& task, const std::shared_ptr<trust::Credentials>& credentials, const CancelToken& cancel) {
+Status reach_all_nodes(const TaskSpec& task, const NodeAccess& access, const CancelToken& cancel) {
   constexpr std::chrono::seconds kNodeTimeout{3};
   TIDELINE_TRY(const SourcedCluster sourced, read_with_source(task.cluster, source_query_of(task)));
   const Cluster& cluster = sourced.cluster;
   const std::vector<bool> reached = reached_from_source(cluster);
-  const auto transport = make_node_transport(credentials);
+  const auto transport = make_node_transport(access);
   ClusterClient client(*transport, cluster, kNodeTimeout);
   for (std::size_t node = 0; node < cluster.nodes.size() && !cancel.cancelled(); ++node) {
     if (!reached[node] || client.peer(node, {deadline_in(kNodeTimeout), cancel})) continue;

@@ -6,12 +6,12 @@
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
-#include "net/trust/credentials.h"
+#include "net/access/node_access.h"
 #include "planning/task/task_spec.h"
 
 namespace tideline {
 
-// The error of the first node that does not respond, among those that the task's source has links to. `credentials` may be null.
-Status reach_all_nodes(const TaskSpec& task, const std::shared_ptr<trust::Credentials>& credentials, const CancelToken& cancel);
+// The error of the first node that does not respond, among those that the task's source has links to.
+Status reach_all_nodes(const TaskSpec& task, const NodeAccess& access, const CancelToken& cancel);
 
 }  // namespace tideline

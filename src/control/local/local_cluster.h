@@ -46,7 +46,7 @@ struct LocalOptions {
   bool is_traced = false;       // apply() will be called; needs kTransport
   std::size_t connections = 0;  // that each daemon takes at most; 0: as it does by itself
   std::string dealer = {};      // the node that is started with --dealer; empty: none
-  std::string trust = {};       // every node's trust folder; empty: plain TCP
+  std::string trust = {};       // every node's trust folder; empty: none
 };
 
 // A local node has the workers that the file states, or one. Call before planning: a profile may name those of a real node.

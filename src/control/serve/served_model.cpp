@@ -102,7 +102,7 @@ ServedModel::ServedModel(const RepositoryEntry& entry, const ServeOptions& optio
       options_(options),
       queue_(options.queue),
       slot_(fmt::format("model '{}' version {}", printable(name_), number_)),
-      nodes_([&options](const CancelToken& stop) { return reach_all_nodes(options.task, options.credentials, stop); }) {}
+      nodes_([&options](const CancelToken& stop) { return reach_all_nodes(options.task, options.access, stop); }) {}
 
 Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const std::string& model, const std::string& config,
                                                          const std::string& sample, const Control& control) const {
@@ -112,7 +112,7 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const st
   // A sample serves planning and the probe of model.yaml; the file alone needs neither.
   named.input = config.empty() && task.cluster.empty() ? "" : sample;
   TIDELINE_TRY(Deployment deployment,
-               open_deployment(task, {.control = control, .credentials = options_.credentials}, {options_.publisher, name()}));
+               open_deployment(task, {.control = control, .access = options_.access}, {options_.publisher, name()}));
   for (const std::vector<TensorSpec>* specs : {&deployment.inputs(), &deployment.outputs()})
     for (const TensorSpec& spec : *specs)
       if (kserve::datatype_name(spec.dtype).empty())

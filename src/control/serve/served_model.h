@@ -16,6 +16,7 @@
 #include "control/serve/request_queue.h"
 #include "core/base/log.h"
 #include "models/model/state_section.h"
+#include "net/access/node_access.h"
 #include "net/health/health_monitor.h"
 #include "net/http/server.h"
 #include "net/kserve/responses.h"
@@ -27,7 +28,7 @@ namespace tideline::serve {
 
 struct ServeOptions {
   TaskSpec task = {};  // for every model; without its files
-  std::shared_ptr<trust::Credentials> credentials = nullptr;
+  NodeAccess access = {};
   RequestQueue::Load queue = {};        // the limits of each model
   Bytes request_bytes_max = 0;          // after decompression
   EventPublisher* publisher = nullptr;  // of task.events

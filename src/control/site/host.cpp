@@ -16,9 +16,9 @@
 #include "core/platform/host.h"
 #include "core/platform/stored_variables.h"
 #include "core/platform/temp_folder.h"
+#include "net/access/node_access.h"
 #include "net/authority/renewer.h"
 #include "net/health/survey.h"
-#include "net/transport/transport.h"
 #include "planning/cost/node_speeds.h"
 #include "planning/fleet/fleet_loader.h"
 
@@ -41,7 +41,7 @@ void limit_node_log(const std::string& file) {
 
 // A node of another version is an error, since a new node would silently run without its cameras and results.
 Result<bool> is_listening(const Node& node, const CancelToken& cancel) {
-  const auto transport = make_tcp_transport({});
+  const auto transport = make_node_transport({});
   const Cluster alone{.nodes = {node}, .links = {}};
   const Survey survey = survey_cluster(*transport, alone, SurveyScope::kNodes, cancel);
   const std::optional<NodeReply>& reply = survey.nodes.front().reply;

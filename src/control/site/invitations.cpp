@@ -14,11 +14,10 @@
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/files.h"
-#include "core/platform/host.h"
 #include "core/platform/private_file.h"
 #include "core/yaml_edit/yaml_edit.h"
 #include "net/authority/authority.h"
-#include "net/transport/transport.h"
+#include "net/authority/issuer_address.h"
 #include "net/trust/credentials.h"
 #include "planning/cluster/monthly_budget.h"
 #include "planning/fleet/task_check.h"
@@ -27,37 +26,10 @@ namespace tideline::site {
 namespace {
 
 constexpr const char* kInvitedFolder = "trust/invited";
-constexpr std::uint16_t kIssuerPort = 7410;
 constexpr std::uint16_t kNodePort = 7411;
 constexpr std::size_t kInvitationBytesMax = 400;
 // It may follow the address in the file of an invitation.
 constexpr std::string_view kBudgetLine = "\nmonthly ";
-
-// The host stays empty if the text has none.
-Result<Address> with_default_port(const std::string& text, std::uint16_t port) {
-  const bool has_port = !text.ends_with(']') && text.find(':') != std::string::npos;
-  TIDELINE_TRY(Address address, parse_address(has_port ? text : fmt::format("{}:{}", text, port)));
-  if (text.empty() || text.starts_with(':')) address.host.clear();
-  return address;
-}
-
-Result<Address> choose_issuer(const std::string& folder, const std::string& listen) {
-  TIDELINE_TRY(const std::optional<Address> stored, issuer_address(folder));
-  if (listen.empty() && stored) return *stored;
-  auto wanted = with_default_port(listen, kIssuerPort);
-  if (!wanted) return with_context(wanted.error(), "--listen");
-  if (wanted->host.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "the site has no open port yet: add --listen with this machine's address (`hostname -I` shows it). If the new "
-                 "machine cannot reach this one, use --address ITS_HOST --out FOLDER"};
-  // The site itself may hold the port.
-  const bool keeps_port = stored && stored->port == wanted->port;
-  const auto transport = make_tcp_transport({});
-  const auto trial = transport->listen(keeps_port ? Address{wanted->host, 0} : *wanted);
-  if (!trial) return with_context(trial.error(), "--listen takes an address of this machine");
-  if (!keeps_port) wanted->port = (*trial)->address().port;
-  return wanted;
-}
 
 std::string unused_name(const Cluster& cluster, const std::vector<Invitation>& pending) {
   std::string name = "server";
@@ -73,7 +45,8 @@ Status check_can_invite(const std::string& folder, const Cluster& cluster, const
     return Error{ErrorCode::kInvalidArgument,
                  "this site's nodes were set up by hand; add another in the same way (docs/operate/certificates.md)"};
   if (!has_trust && is_running(folder))
-    return Error{ErrorCode::kInvalidArgument, "this site runs without TLS: stop it, repeat this command, and start it again"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "this site runs without certificates: stop it, repeat this command, and start it again"};
   return {};
 }
 
@@ -83,7 +56,7 @@ Result<Address> node_address(const Cluster& cluster, const std::string& name, co
   if (member != nullptr && (given.empty() || given == member->host)) return Address{member->host, member->port};
   // Nodes of one machine need different ports.
   const auto free_port = static_cast<std::uint16_t>(kNodePort + (is_local ? cluster.nodes.size() : 0));
-  auto address = with_default_port(given, member != nullptr ? member->port : free_port);
+  auto address = authority::with_default_port(given, member != nullptr ? member->port : free_port);
   if (!address) return with_context(address.error(), "--address");
   if (member != nullptr && address->host.empty()) address->host = member->host;
   if (address->port == 0) return Error{ErrorCode::kInvalidArgument, "--address: expected a port other than 0"};
@@ -101,9 +74,7 @@ std::string node_command(const Address& node, const std::optional<Address>& issu
                             " --fetch-models hub";
   if (!issuer)
     return fmt::format("{} --trust {}", start, word((std::filesystem::path(out) / "").parent_path().filename().string()));
-  const bool is_any = issuer->host == "0.0.0.0" || issuer->host == "::";
-  return fmt::format("{} --join {} --token-file -", start,
-                     word(to_string(Address{is_any ? host_name() : issuer->host, issuer->port})));
+  return fmt::format("{} --join {} --token-file -", start, authority::issuer_word(*issuer));
 }
 
 Status move_invited(const std::string& folder, const std::string& cluster_file, const Node& member, const Address& address,
@@ -203,7 +174,7 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request, 
   }
   std::optional<Address> issuer;
   if (request.out.empty()) {
-    TIDELINE_TRY(issuer, choose_issuer(folder, request.listen));
+    TIDELINE_TRY(issuer, authority::choose_issuer(path_in(folder, kTrustFolder), request.listen));
   }
   TIDELINE_TRY(const Address address, node_address(cluster, name, request.address, issuer && is_loopback(*issuer)));
   if (!issuer && address.host.empty())
@@ -241,7 +212,7 @@ std::vector<Invitation> pending_invitations(const std::string& folder) {
     const std::filesystem::path path = path_in(invited, file);
     const auto text = read_file(path.string(), kInvitationBytesMax);
     if (!text || path.extension() != ".txt" || !is_name(path.stem().string())) continue;
-    const auto address = with_default_port(text->substr(0, text->find('\n')), kNodePort);
+    const auto address = authority::with_default_port(text->substr(0, text->find('\n')), kNodePort);
     const std::size_t budget = text->find(kBudgetLine);
     const std::string size = budget == std::string::npos ? "" : text->substr(budget + kBudgetLine.size());
     const auto monthly = budget == std::string::npos ? Result<Bytes>(0) : parse_monthly_bytes(size.substr(0, size.find('\n')));
@@ -292,13 +263,6 @@ std::filesystem::file_time_type invitations_revision(const std::string& folder) 
 
 Result<std::optional<Address>> issuer_address(const std::string& folder) {
   return authority::read_issuer(path_in(folder, kTrustFolder));
-}
-
-Status check_issuer_host(const Address& issuer) {
-  const auto transport = make_tcp_transport({});
-  // The site itself may hold the port.
-  TIDELINE_CHECK_OK(transport->listen({issuer.host, 0}));
-  return {};
 }
 
 }  // namespace tideline::site

@@ -53,7 +53,5 @@ Status revoke_withdrawn(const std::string& folder, const std::string& cluster_fi
 std::filesystem::file_time_type invitations_revision(const std::string& folder);
 // Where the site's issuer listens; nothing before the first invitation with a token.
 Result<std::optional<Address>> issuer_address(const std::string& folder);
-// Fails if this machine cannot listen at the host of that address, as after a change of its own.
-Status check_issuer_host(const Address& issuer);
 
 }  // namespace tideline::site

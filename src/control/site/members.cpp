@@ -9,9 +9,9 @@
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
 #include "core/yaml_edit/yaml_edit.h"
+#include "net/access/node_access.h"
 #include "net/authority/signing.h"
 #include "net/health/survey.h"
-#include "net/transport/tls.h"
 #include "planning/cluster/cluster.h"
 
 namespace tideline::site {
@@ -25,7 +25,7 @@ Status authenticate_node(const std::shared_ptr<trust::Credentials>& credentials,
   node.name = name;
   node.host = address.host;
   node.port = address.port;
-  const Survey survey = survey_cluster(*make_node_transport(credentials), alone, SurveyScope::kNodes, cancel);
+  const Survey survey = survey_cluster(*make_node_transport({credentials}), alone, SurveyScope::kNodes, cancel);
   if (cancel.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   return survey.nodes.front().reply ? Status() : survey.error(alone, 0);
 }

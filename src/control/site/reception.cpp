@@ -13,9 +13,9 @@
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
+#include "net/access/node_access.h"
 #include "net/authority/issuer.h"
 #include "net/client/link_speed.h"
-#include "net/transport/tls.h"
 #include "net/transport/transport.h"
 #include "planning/cluster/monthly_budget.h"
 
@@ -47,14 +47,6 @@ void record_host(const std::string& folder, const std::string& name, const std::
 }
 
 }  // namespace
-
-struct Reception::RunningIssuer {
-  Address address;
-  std::unique_ptr<authority::Issuer> issuer;
-  CancelToken stop;
-  ThreadPool pool{1};
-  ~RunningIssuer() { stop.cancel(); }
-};
 
 Reception::Reception(const Host& host, std::string cluster_file)
     : host_(host), folder_(host.folder().value_or("")), cluster_file_(std::move(cluster_file)) {
@@ -139,20 +131,15 @@ Status Reception::follow_withdrawals() {
 
 Status Reception::follow_issuer_address() {
   TIDELINE_TRY(const std::optional<Address> address, issuer_address(folder_));
-  if (issuer_ && issuer_->address == address) return {};
+  if (issuer_ && issuer_->address() == address) return {};
   issuer_.reset();
   if (!address) return {};
   TIDELINE_TRY(auto authority, authority::Authority::open(path_in(folder_, kAuthorityFolder)));
-  auto next = std::make_unique<RunningIssuer>();
-  next->address = *address;
   const authority::IssuerHooks hooks{
       .on_join = [this](const trust::Identity& joined, const std::string& peer) { record_host(folder_, joined.name, peer); },
       .on_refresh = [this](const trust::Identity& holder, const std::string& peer) { see(holder, peer); },
       .check_member = [this](const trust::Identity& holder) { return check_member(cluster_file_, holder); }};
-  TIDELINE_TRY(next->issuer, authority::Issuer::listen(std::move(authority), *address, hooks));
-  if (!next->pool.post([running = next.get()] { running->issuer->run(running->stop); }))
-    return Error{ErrorCode::kOverloaded, "cannot start a thread"};
-  issuer_ = std::move(next);
+  TIDELINE_TRY(issuer_, authority::RunningIssuer::start(std::move(authority), *address, hooks));
   log(LogLevel::kInfo, "invited nodes join and renew their certificates at " + to_string(*address));
   return {};
 }
@@ -181,7 +168,7 @@ Status Reception::admit(const Invitation& invitation) {
     TIDELINE_TRY(const Cluster grown, parse_cluster(trial, cluster_file_));
     const Cluster pair{.nodes = {own, grown.nodes.back()},
                        .links = {{.from = NodeId{0}, .to = NodeId{1}, .host = {}, .monthly_bytes = invitation.monthly_bytes}}};
-    const auto transport = make_node_transport(host_.credentials());
+    const auto transport = make_node_transport({host_.credentials()});
     ClusterClient client(*transport, pair);
     TIDELINE_TRY(const LinkSpeed speed, measure_link(client, pair.links.front(), stop_));
     // It may have been withdrawn during the measurement.

@@ -15,6 +15,10 @@
 #include "core/platform/thread_pool.h"
 #include "net/trust/identity.h"
 
+namespace tideline::authority {
+class RunningIssuer;
+}
+
 namespace tideline::site {
 
 class Reception {
@@ -29,7 +33,6 @@ class Reception {
   bool take_change() { return has_changed_.exchange(false); }
 
  private:
-  struct RunningIssuer;
   struct Retry {
     Backoff backoff{std::chrono::seconds(1), std::chrono::seconds(10)};
     SteadyTime at = {};
@@ -57,7 +60,7 @@ class Reception {
   Mutex sightings_mutex_;
   std::map<std::string, Sighting> sightings_ TIDELINE_GUARDED_BY(sightings_mutex_);  // by the node's name
   // Of the pool's thread:
-  std::unique_ptr<RunningIssuer> issuer_;
+  std::unique_ptr<authority::RunningIssuer> issuer_;
   std::optional<std::filesystem::file_time_type> followed_revision_;
   std::map<std::string, Retry> retries_;
   ThreadPool pool_{1};  // last: its job uses the members above

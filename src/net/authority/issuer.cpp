@@ -50,6 +50,15 @@ Result<std::unique_ptr<Issuer>> Issuer::listen(Authority authority, const Addres
   return issuer;
 }
 
+Result<std::unique_ptr<RunningIssuer>> RunningIssuer::start(Authority authority, const Address& address, IssuerHooks hooks) {
+  auto running = std::make_unique<RunningIssuer>();
+  running->address_ = address;
+  TIDELINE_TRY(running->issuer_, Issuer::listen(std::move(authority), address, std::move(hooks)));
+  if (!running->pool_.post([self = running.get()] { self->issuer_->run(self->stop_); }))
+    return Error{ErrorCode::kOverloaded, "cannot start a thread"};
+  return running;
+}
+
 void Issuer::run(const CancelToken& stop) {
   const auto watch = stop.watch([this] { listener_->shutdown(); });
   SteadyTime next_check = deadline_in(kSelfCheckPeriod);

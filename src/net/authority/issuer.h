@@ -57,4 +57,20 @@ class Issuer {
   ThreadPool pool_{2 * kClientsMax};
 };
 
+// An Issuer that serves on a thread of its own until it is destroyed.
+class RunningIssuer {
+ public:
+  static Result<std::unique_ptr<RunningIssuer>> start(Authority authority, const Address& address, IssuerHooks hooks = {});
+  ~RunningIssuer() { stop_.cancel(); }
+
+  // As it was given.
+  const Address& address() const { return address_; }
+
+ private:
+  Address address_;
+  std::unique_ptr<Issuer> issuer_;
+  const CancelToken stop_;
+  ThreadPool pool_{1};
+};
+
 }  // namespace tideline::authority

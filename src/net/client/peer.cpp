@@ -163,7 +163,7 @@ Error Peer::explain(Error error) const {
       failures.log(name_, LogLevel::kWarning, fmt::format("next node '{}': {}", name_, error.message));
       return blamed(
           with_fix({error.code, fmt::format("node '{}' and '{}' failed to authenticate each other", name_, own), error.reason},
-                   fmt::format("see the log of '{}'", own)));
+                   fmt::format("see the log of '{}'{}{}", own, error.fix.empty() ? "" : ", which says: ", error.fix)));
     }
     default: return error;
   }

@@ -8,7 +8,6 @@
 
 #include "core/base/check.h"
 #include "core/base/refusals.h"
-#include "net/transport/tls/session.h"
 #include "net/wire/compact_frame.h"
 #include "net/wire/link_messages.h"
 #include "net/wire/piece_messages.h"
@@ -25,7 +24,6 @@ constexpr std::size_t kReadAheadBytes = 8192;
 constexpr std::size_t kCollectedBytesMax = 32768;
 // 100 kbit/s: the slowest link that a tensor is ever sent over.
 constexpr std::uint64_t kSlowestLinkBytesPerS = 12'500;
-constexpr std::chrono::milliseconds kTlsClientLeaves{200};
 
 }  // namespace
 
@@ -52,12 +50,6 @@ Result<wire::Hello> Channel::receive_hello(SteadyTime deadline) {
   std::array<std::byte, wire::kHelloBytes> bytes;
   const std::span<std::byte> piece(bytes);
   TIDELINE_CHECK_OK(connection_->receive({&piece, 1}, deadline));
-  if (bytes[0] == tls::kHandshakeRecord && connection_->identity() == nullptr) {
-    // One byte is enough for a TLS client to recognise a plain node.
-    const std::span<const std::byte> reply(&tls::kPlainHello, 1);
-    if (connection_->send({&reply, 1}, deadline)) connection_->finish(std::min(deadline, deadline_in(kTlsClientLeaves)));
-    return Error{ErrorCode::kCorrupt, "the peer uses TLS, and this process runs without --trust"};
-  }
   return wire::decode_hello(bytes);
 }
 

@@ -31,7 +31,7 @@ struct Kind {
 
 std::unique_ptr<Transport> tls_transport(const TcpOptions& options) {
   static trust::TestAuthority authority;
-  return make_node_transport(authority.credentials("node", trust::Role::kNode), options);
+  return make_tls_transport(authority.credentials("node", trust::Role::kNode), {.tcp = options});
 }
 
 World shaped(std::unique_ptr<Transport> inner, const LinkShape& shape) {

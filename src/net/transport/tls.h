@@ -5,7 +5,10 @@
 // A connection ends when its peer's certificate is revoked, and outlives a renewal on either side.
 #pragma once
 
+#include <cstdint>
 #include <memory>
+#include <string>
+#include <string_view>
 
 #include "net/transport/transport.h"
 
@@ -13,7 +16,8 @@ namespace tideline {
 
 namespace trust {
 class Credentials;
-}
+enum class Side : std::uint8_t;
+}  // namespace trust
 
 struct TlsOptions {
   TcpOptions tcp = {};
@@ -22,7 +26,22 @@ struct TlsOptions {
 };
 std::unique_ptr<Transport> make_tls_transport(std::shared_ptr<trust::Credentials> credentials, const TlsOptions& options);
 
-// The transport between callers, nodes and training workers: TLS with credentials, and plain TCP if they are null.
-std::unique_ptr<Transport> make_node_transport(std::shared_ptr<trust::Credentials> credentials, const TcpOptions& options = {});
+// Decides how each connection of a transport is protected. `socket` is connected. Thread-safe.
+class LinkTrust {
+ public:
+  virtual ~LinkTrust() = default;
+  virtual Result<std::shared_ptr<trust::Credentials>> credentials() = 0;
+  // Whether the connection needs no TLS. A client then uses none, and a listener leaves the choice to the client.
+  virtual bool is_plain(int /*socket*/, trust::Side /*side*/) { return false; }
+  // The fix if a node and its caller have different authorities. Empty: the usual one.
+  virtual std::string how_to_admit(trust::Side /*side*/, std::string_view /*node*/, std::string_view /*caller_host*/) {
+    return {};
+  }
+  // A listener has authenticated this peer.
+  virtual void note_peer(const std::shared_ptr<trust::Credentials>& /*own*/, const trust::Identity& /*peer*/,
+                         const std::string& /*host*/) {}
+};
+// TLS, except where `link_trust` says otherwise. Plain connections have no identity().
+std::unique_ptr<Transport> make_guarded_transport(std::shared_ptr<LinkTrust> link_trust, const TlsOptions& options);
 
 }  // namespace tideline

@@ -45,7 +45,7 @@ class Tls : public testing::Test {
     listener_ = server_->listen({"127.0.0.1", 0}).value();
   }
   Result<std::unique_ptr<Connection>> dial(const CredentialsPtr& credentials) {
-    return clients_.emplace_back(make_node_transport(credentials))->connect(listener_->address(), soon());
+    return clients_.emplace_back(make_tls_transport(credentials, {}))->connect(listener_->address(), soon());
   }
   Pair connect(const CredentialsPtr& credentials) { return {dial(credentials).value(), listener_->accept(soon()).value()}; }
 
@@ -270,7 +270,7 @@ TEST_F(Tls, KeysAreUpdatedOnALongConnection) {
 TEST_F(Tls, AHandshakeWithASilentServerCanBeCancelled) {
   listen(nullptr);
   const CancelToken cancel;
-  const auto transport = make_node_transport(caller_);
+  const auto transport = make_tls_transport(caller_, {});
   auto dialling = std::async(std::launch::async, [&] { return transport->connect(listener_->address(), kNoDeadline, &cancel); });
   const auto silent = listener_->accept(soon());
   cancel.cancel();

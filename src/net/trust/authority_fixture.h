@@ -1,7 +1,7 @@
 // For tests: a certificate authority that shares no code with `tideline trust`, and can issue what that refuses to.
 //
 //   trust::TestAuthority authority;
-//   const auto transport = make_node_transport(authority.credentials("edge", trust::Role::kNode));
+//   const auto transport = make_tls_transport(authority.credentials("edge", trust::Role::kNode), {});
 #pragma once
 
 #include <chrono>

@@ -5,7 +5,7 @@
 // lives, whatever happens to the files. Thread-safe.
 //
 //   TIDELINE_TRY(const auto credentials, trust::Credentials::open("/etc/tideline/trust"));
-//   const auto transport = make_node_transport(credentials);
+//   const auto transport = make_tls_transport(credentials, {});
 #pragma once
 
 #include <atomic>

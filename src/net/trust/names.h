@@ -11,6 +11,9 @@ namespace tideline::trust {
 // that all mount one secret.
 inline constexpr std::string_view kAnyNode = "_any-node";
 
+// The caller whose certificate a site or an account issues to itself.
+inline constexpr std::string_view kCoordinator = "coordinator";
+
 inline bool is_shared(const Identity& identity) { return identity.role == Role::kNode && identity.name == kAnyNode; }
 
 inline bool is_valid_for(const Identity& identity, std::string_view name) { return identity.name == name || is_shared(identity); }

@@ -19,8 +19,8 @@ constexpr int kSecurityLevel = 2;
 constexpr int kChainDepthMax = 6;
 // Of the chain that a peer sends before it is authenticated.
 constexpr long kChainBytesMax = 32L * 1024;
-// A plain node waits for the 256 bytes of a HELLO before it reacts. This private-use extension makes a ClientHello longer than
-// that, so that the mistake is reported at once and not after a timeout.
+// A node without TLS, as older releases run by default, waits for the 256 bytes of a HELLO before it reacts. This private-use
+// extension makes a ClientHello longer than that, so that the mistake is reported at once and not after a timeout.
 constexpr unsigned kPaddingExtension = 0xff54;
 constexpr std::array<unsigned char, 128> kPadding{};
 
@@ -69,12 +69,28 @@ int tolerate_early_clock(int is_valid, X509_STORE_CTX* check) {
   return is_valid != 0 || X509_STORE_CTX_get_error(check) == X509_V_ERR_CERT_NOT_YET_VALID ? 1 : 0;
 }
 
+bool is_of_other_authority(int error) {
+  switch (error) {
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE: return true;
+    default: return false;
+  }
+}
+
 // What completes "the certificate ...", and the fix.
 std::pair<std::string, std::string> explain(X509_STORE_CTX& check, Side side, bool is_pinned) {
   const int error = X509_STORE_CTX_get_error(&check);
   const X509* at = X509_STORE_CTX_get_current_cert(&check);
   const std::string_view whose = X509_STORE_CTX_get_error_depth(&check) > 0 ? "has an authority that " : "";
   const std::string_view role = side == Side::kServer ? "server" : "client";
+  if (is_of_other_authority(error)) {
+    if (is_pinned) return {"is from another authority than the token", "check the address and the token"};
+    return {"is from another authority", "use trust folders of one authority, with any intermediate certificates"};
+  }
   switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
       return {fmt::format("{}expired on {}", whose, format_time(to_wall_time(*X509_get0_notAfter(at)))),
@@ -82,14 +98,6 @@ std::pair<std::string, std::string> explain(X509_STORE_CTX& check, Side side, bo
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return {fmt::format("{}is not valid before {}", whose, format_time(to_wall_time(*X509_get0_notBefore(at)))),
               "correct this host's clock"};
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
-    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
-    case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-      if (is_pinned) return {"is from another authority than the token", "check the address and the token"};
-      return {"is from another authority", "use trust folders of one authority, with any intermediate certificates"};
     case X509_V_ERR_INVALID_PURPOSE:
       return {fmt::format("may not be used by a TLS {}", role), fmt::format("issue it with the usage '{} auth'", role)};
     default: return {fmt::format("is invalid: {}", X509_verify_cert_error_string(error)), ""};
@@ -213,7 +221,11 @@ Verdict Policy::judge(const std::vector<Certificate>& chain, Side side, bool che
   const std::string subject = identity ? fmt::format("the certificate of '{}'", identity->name) : "the certificate";
   if (!is_valid) {
     const auto [fault, fix] = explain(*check, side, pin_.has_value());
-    return {.error = X509_STORE_CTX_get_error(check.get()), .reason = subject + " " + fault, .fix = fix};
+    const int error = X509_STORE_CTX_get_error(check.get());
+    return {.error = error,
+            .reason = subject + " " + fault,
+            .fix = fix,
+            .unknown_name = identity && is_of_other_authority(error) ? identity->name : ""};
   }
   const STACK_OF(X509)* path = X509_STORE_CTX_get0_chain(check.get());
   for (int i = 0; i < sk_X509_num(path); ++i)

@@ -23,6 +23,7 @@ struct Verdict {
   int error = 0;                          // X509_V_ERR_*, which selects the TLS alert
   std::string reason = {};                // "the certificate of 'edge' expired on ..."
   std::string fix = {};                   // "renew it"; may be empty
+  std::string unknown_name = {};          // that a certificate from another authority claims
 
   // "context: reason; fix"
   Error to_error(ErrorCode code, const std::string& context) const { return with_fix({code, context + ": " + reason}, fix); }

@@ -201,6 +201,7 @@ void visit(Codec& codec, Ref<Codec, NodeStatus> message) {
   visit_real<Codec>(codec, message.slowdown);
   codec.require(message.slowdown > 0 && std::isfinite(message.slowdown), "has an invalid slowdown");
   codec.flag(message.is_optimised);
+  codec.message(message.open_to, limits::kWireMessageBytesMax);
 }
 
 template <class Codec>

@@ -600,6 +600,7 @@ struct NodeStatus {
   std::uint32_t reserved_ppm = 0;               // the engine shares of all callers
   double slowdown = 1;                          // by which it emulates a slower host
   bool is_optimised = true;                     // its build
+  std::string open_to;                          // the networks that need no certificate, separated by spaces
   bool operator==(const NodeStatus&) const = default;
 };
 

@@ -240,6 +240,7 @@ inline NodeStatus Samples::make() {
   sample.reserved_ppm = static_cast<std::uint32_t>(number(limits::kShareMax));
   sample.slowdown = 1 + static_cast<double>(number(80)) / 8;
   sample.is_optimised = number(1) == 0;
+  sample.open_to = message(40);
   return sample;
 }
 template <>

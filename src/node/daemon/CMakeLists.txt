@@ -3,7 +3,7 @@ tideline_library(node
           connection_control.cpp private_deals.cpp private_memory.cpp private_models.cpp private_session.cpp
           merge_tiles.cpp piece_lists.cpp quotas.cpp segment_owners.cpp segment_store.cpp segments.cpp shares.cpp slow_engine.cpp stage.cpp upstream.cpp video_hop.cpp
           model_fetcher.cpp
-  DEPENDS tideline_batch tideline_client tideline_codec tideline_engine tideline_model tideline_transport tideline_wire tideline_platform tideline_base
+  DEPENDS tideline_access tideline_batch tideline_client tideline_codec tideline_engine tideline_model tideline_transport tideline_wire tideline_platform tideline_base
           tideline_events tideline_output tideline_gates tideline_metrics tideline_private_model tideline_queue Threads::Threads
   PRIVATE tideline_camera tideline_cores tideline_hub tideline_tiles tideline_version nlohmann_json::nlohmann_json)
 tideline_test(node_test

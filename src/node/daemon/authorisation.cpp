@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <array>
 #include <span>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/hash.h"
 #include "core/base/name.h"
+#include "net/access/account.h"
 #include "net/trust/names.h"
 #include "net/wire/reserve.h"
+#include "node/daemon/options.h"
 
 namespace tideline {
 namespace {
@@ -59,9 +62,11 @@ Result<Principal> parse_on_behalf_of(std::string_view text) {
 
 }  // namespace
 
-std::string Principal::on_behalf_of() const {
-  return is_authenticated() ? fmt::format("{} {}", trust::to_string(role), name) : std::string();
+std::string Principal::certificate_name() const {
+  return is_authenticated() ? name : alias.empty() ? std::string(trust::kCoordinator) : alias;
 }
+
+std::string Principal::on_behalf_of() const { return fmt::format("{} {}", trust::to_string(role), certificate_name()); }
 
 std::uint64_t scoped_to(const std::string& principal, std::uint64_t id) {
   return principal.empty() ? id : wire::account_named(fmt::format("{} {}", id, principal));
@@ -81,7 +86,7 @@ Status may_connect(const trust::Identity& peer) {
 }
 
 Result<Principal> principal_of(const trust::Identity* peer, const wire::Hello& hello) {
-  if (peer == nullptr) return Principal{};
+  if (peer == nullptr) return hello.message.empty() ? Principal{} : parse_on_behalf_of(hello.message);
   TIDELINE_CHECK_OK(may_connect(*peer));
   const bool claims_node = hello.role == wire::Role::kNode;
   if ((claims_node || !hello.message.empty()) && peer->role != trust::Role::kNode)
@@ -91,6 +96,30 @@ Result<Principal> principal_of(const trust::Identity* peer, const wire::Hello& h
     return denied(fmt::format("HELLO claims the name '{}', but the certificate is for '{}'", hello.name, peer->name));
   if (hello.message.empty()) return Principal{peer->name, peer->role};
   return parse_on_behalf_of(hello.message);
+}
+
+Principal as_known_to(const NodeOptions& node, Principal principal) {
+  if (node.access.credentials || principal.role == trust::Role::kObserver) return principal;
+  if (!principal.is_authenticated()) {
+    // This account calls other machines directly under the name that it has joined with, and sessions must match.
+    if (const auto joined = account::joined_identity()) return {.role = joined->role, .alias = joined->name};
+  } else if (principal.name == trust::kCoordinator || principal.name == node.name) {
+    principal.alias = std::exchange(principal.name, {});
+  }
+  return principal;
+}
+
+bool owns_sources(const NodeOptions& node, const std::string& name) {
+  return name.empty() || name == trust::kCoordinator || name == node.name || name == trust::kAnyNode ||
+         std::ranges::count(node.owners, name) > 0;
+}
+
+Status may_use_sources(const NodeOptions& node, const trust::Identity* peer, const Principal& principal) {
+  for (const std::string& name : {principal.name, peer != nullptr ? peer->name : std::string()})
+    if (!owns_sources(node, name))
+      return with_fix(denied(fmt::format("'{}' does not own the cameras, sensors and sinks of node '{}'", name, node.name)),
+                      fmt::format("if it should, start that node with --owner {}", name));
+  return {};
 }
 
 Status authorise(const Principal& principal, const Frame& frame) {

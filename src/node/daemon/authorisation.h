@@ -14,14 +14,18 @@
 
 namespace tideline {
 
+struct NodeOptions;
+
 // The originator of a connection's requests: the peer itself, or the identity for which a node forwards. It owns sessions,
-// streams and stored bytes. On plain TCP it has no name and may do everything.
+// streams and stored bytes. The owner of a node without a trust folder has no name there, and may do everything.
 struct Principal {
   std::string name = {};
   trust::Role role = trust::Role::kCaller;
+  std::string alias = {};  // of that owner: the name in the certificate by which other machines know it
 
   bool is_authenticated() const { return !name.empty(); }
-  // "caller alice", for PeerOptions::on_behalf_of; empty on plain TCP.
+  std::string certificate_name() const;
+  // "caller alice", for PeerOptions::on_behalf_of.
   std::string on_behalf_of() const;
 };
 
@@ -39,6 +43,13 @@ Status may_connect(const trust::Identity& peer);
 // `peer` is null on plain TCP. kPermissionDenied if the HELLO claims a role, a name or an originator that the certificate does
 // not support.
 Result<Principal> principal_of(const trust::Identity* peer, const wire::Hello& hello);
+// A node without a trust folder belongs to its account: to peers on plain TCP, to the coordinator of the account's authority, and
+// to the holder of its own certificate. Returns `principal` without a name if it is one of them.
+Principal as_known_to(const NodeOptions& node, Principal principal);
+// Whether this certificate name may use the cameras, sensors and sinks of a node. An empty one may.
+bool owns_sources(const NodeOptions& node, const std::string& name);
+// The peer must own them as well as the originator, because any node can claim an originator.
+Status may_use_sources(const NodeOptions& node, const trust::Identity* peer, const Principal& principal);
 // kPermissionDenied, naming the role needed. kCorrupt if the decision depends on a meta that cannot be decoded.
 Status authorise(const Principal& principal, const Frame& frame);
 

@@ -132,7 +132,7 @@ TEST_F(Authorisation, ASecondHopMustProveThePlannedName) {
 
   nodes_[2].reset();
   trust::TestAuthority other;
-  transports_[{"server", Role::kNode}] = make_node_transport(other.credentials("server", Role::kNode));
+  transports_[{"server", Role::kNode}] = make_tls_transport(other.credentials("server", Role::kNode), {});
   start(2);
   ClusterClient client(as("alice"), cluster_);
   EXPECT_TRUE(fails_with(deploy(client, plan()), ErrorCode::kUnauthenticated, "'server'"));

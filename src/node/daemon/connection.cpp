@@ -42,7 +42,7 @@ Status NodeConnection::admit_identity() {
   // A node's connection counts for the originator that its HELLO names.
   if (peer == nullptr || peer->role == trust::Role::kNode) return {};
   TIDELINE_CHECK_OK(may_connect(*peer));
-  TIDELINE_TRY(quota_, core_.connection_quota.reserve({peer->name, peer->role}));
+  TIDELINE_TRY(quota_, core_.connection_quota.reserve(as_known_to(core_.options, {peer->name, peer->role})));
   return {};
 }
 
@@ -120,12 +120,15 @@ NodeConnection::Outcome NodeConnection::serve() {
 
 Result<std::shared_ptr<Caller>> NodeConnection::join_caller() {
   if (core_.draining) return draining_error();
-  TIDELINE_TRY(const Principal principal, principal_of(channel_.connection().identity(), hello_));
+  const trust::Identity* const peer = channel_.connection().identity();
+  TIDELINE_TRY(const Principal claimed, principal_of(peer, hello_));
+  const Principal principal = as_known_to(core_.options, claimed);
+  source_access_ = may_use_sources(core_.options, peer, principal);
   if (!quota_) {
     TIDELINE_TRY(quota_, core_.connection_quota.reserve(principal));
   }
   // Sessions and the check for routing loops tell apart the nodes that share a certificate by the names that they claim.
-  if (principal.is_authenticated() && !trust::is_shared(*channel_.connection().identity())) hello_.name = peer_name_;
+  if (peer != nullptr && !trust::is_shared(*peer)) hello_.name = peer_name_;
   return core_.callers.join(hello_, principal);
 }
 
@@ -155,7 +158,7 @@ Status NodeConnection::greet() {
   {
     const std::lock_guard lock(caller_mutex_);
     caller_ = std::move(*caller);
-    if (!is_control_) upstream_ = std::make_shared<Upstream>(core_, caller_, channel_);
+    if (!is_control_) upstream_ = std::make_shared<Upstream>(core_, caller_, channel_, source_access_);
   }
   if (upstream_) upstream_->open();
   return {};

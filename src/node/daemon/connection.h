@@ -128,6 +128,7 @@ class NodeConnection {
   std::atomic<bool> is_control_{false};
   // Of the serving thread:
   wire::Hello hello_;
+  Status source_access_;                         // whether it may use the node's cameras, sensors and sinks
   std::vector<std::unique_ptr<Request>> batch_;  // of one stage, while the next frame is in the buffer
   struct Attached {
     std::shared_ptr<Caller> caller;

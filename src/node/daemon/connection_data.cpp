@@ -205,7 +205,7 @@ Status NodeConnection::handle_hire(const Frame& frame) {
   if (!request) return refuse(frame, request.error());
   const std::uint64_t id = frame.header.request_id;
   if (hired_) return refuse(id, Error{ErrorCode::kOverloaded, "this connection already has training workers"});
-  auto hired = HiredWorkers::start(core_.options, *request, owner(), core_.worker_processes,
+  auto hired = HiredWorkers::start(core_.options, *request, caller_->principal().certificate_name(), core_.worker_processes,
                                    [this] { return core_.stopping || channel_.connection().ended(); });
   if (!hired) return refuse(id, hired.error());
   hired_ = std::move(*hired);

@@ -37,6 +37,7 @@ Status NodeConnection::handle_start_stream(const Frame& frame) {
     TIDELINE_CHECK_OK(channel_.receive_payload(frame, pieces, transfer_deadline(frame.header.payload_bytes)));
   const std::uint64_t id = frame.header.request_id;
   if (core_.options.streams == nullptr) return refuse(id, reads_no_cameras(request->camera));
+  if (!source_access_) return refuse(id, source_access_.error());
   if (const auto held = refusal_of_claim(core_, std::exchange(request->claim, std::nullopt), owner()))
     return refuse(id, stale_term(*held));
   for (const auto* parts : {&request->parts, &request->fallback_parts})
@@ -54,6 +55,7 @@ Status NodeConnection::handle_end_stream(const Frame& frame) {
   if (!request) return refuse(frame, request.error());
   if (const auto held = refusal_of_claim(core_, request->claim, owner())) return refuse(frame, stale_term(*held));
   if (core_.options.streams != nullptr) {
+    if (!source_access_) return refuse(frame, source_access_.error());
     // A coordinator, which sends a claim, ends only its own streams with any certificate.
     const bool ends_any = !request->claim && is_operator(core_, channel_.connection().identity(), hello_);
     if (const Status ended = core_.options.streams->end(*request, ends_any ? std::string() : owner()); !ended)
@@ -95,7 +97,7 @@ Status NodeConnection::handle_read_streams(const Frame& frame) {
   NodeStreams::Reading reading;
   if (const auto held = refusal_of_claim(core_, request->claim, owner())) {
     reading.news.refused = held;
-  } else if (core_.options.streams != nullptr) {
+  } else if (core_.options.streams != nullptr && source_access_) {
     reading = poll_streams(*request, is_quiet);
   } else {
     for (std::size_t i = 0; i < request->streams.size(); ++i)

@@ -59,11 +59,9 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
                                  "--count",
                                  std::to_string(request.count)};
   pass_on_log_level(words);
-  if (!coordinator.empty()) {
-    if (options.trust_folder.empty())
-      return Error{ErrorCode::kUnsupported, "this node has no trust folder for its training workers"};
-    words.insert(words.end(), {"--trust=" + options.trust_folder, "--coordinator=" + coordinator});
-  }
+  std::ranges::copy(access_words(options.access), std::back_inserter(words));
+  words.push_back("--coordinator=" + coordinator);
+  if (!options.access.credentials) words.push_back("--name=" + options.name);
   if (++running > limits::kNodeWorkerProcessesMax) {
     --running;
     return Error{ErrorCode::kOverloaded, fmt::format("{} training runs are already active on this node; wait for one to finish",

@@ -26,7 +26,7 @@ class HiredWorkers {
   // kUnsupported when the node has no folder of training data; kInvalidArgument when the data's name is none or leads out of it;
   // kOverloaded when `running`, which counts the processes of this node, is at its limit; kDisconnected when the process ends at
   // once; kCancelled when `is_over` says so while it starts, kDeadlineExceeded when that takes too long.
-  // `coordinator`: the authenticated name that hires them, and the only one that they obey; empty on plain TCP.
+  // `coordinator`: the certificate name of who hires them, and the only one that they obey.
   static Result<std::unique_ptr<HiredWorkers>> start(const NodeOptions& options, const wire::HireWorkers& request,
                                                      const std::string& coordinator, std::atomic<std::uint32_t>& running,
                                                      const std::function<bool()>& is_over);

@@ -12,6 +12,7 @@
 #include "core/base/limits.h"
 #include "core/base/memory_budget.h"
 #include "core/base/units.h"
+#include "net/access/node_access.h"
 #include "net/transport/transport.h"
 #include "node/daemon/cache_sharing.h"
 #include "node/daemon/quotas.h"
@@ -20,10 +21,6 @@
 #include "node/daemon/video.h"
 
 namespace tideline {
-
-namespace trust {
-class Credentials;
-}
 
 struct NodeOptions {
   std::string name;
@@ -37,7 +34,9 @@ struct NodeOptions {
   const std::atomic<double>* load = nullptr;  // an emulated factor on the slowdown, which may change; outlives the server
   // Emulated links: what carries the calls to the next nodes of these names, instead of `onward`. They outlive the server.
   std::map<std::string, Transport*> links;
-  std::shared_ptr<trust::Credentials> credentials = nullptr;  // of the transport, for the expiry in NODE_STATUS; null: plain
+  NodeAccess access = {};  // of the transport
+  // Further certificate names that may use its cameras, sensors and sinks.
+  std::vector<std::string> owners = {};
   std::size_t connections_max = limits::kNodeConnectionsMax;
   std::size_t connections_per_address_max = limits::kNodeConnectionsPerAddressMax;
   // Where stages may lead: "host" or "host:port", compared as written. Empty: anywhere.
@@ -64,7 +63,6 @@ struct NodeOptions {
   // core.
   int input_workers = 0;
   Quotas quotas = {};
-  std::string trust_folder = {};  // for the training workers that authenticated callers hire
   // Private inference: a node is a dealer, or it can be a server. Installed weights are used only with that dealer.
   bool is_dealer = false;
   std::string private_models_folder = {};

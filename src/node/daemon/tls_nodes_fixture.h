@@ -24,7 +24,10 @@ class TlsNodesTest : public NodesTest {
     }
   }
   void TearDown() override { nodes_.clear(); }
-  void change(NodeOptions& options) override { options.listen.port = 0; }
+  void change(NodeOptions& options) override {
+    options.listen.port = 0;
+    options.access.credentials = authority_.credentials(options.name, trust::Role::kNode);
+  }
   Transport& transport_of(std::size_t i) override { return as(options_[i].name, trust::Role::kNode); }
   // At the same address, with options_[i].
   void restart(std::size_t i) {
@@ -34,7 +37,7 @@ class TlsNodesTest : public NodesTest {
 
   Transport& as(const std::string& name, trust::Role role = trust::Role::kCaller) {
     auto& transport = transports_[{name, role}];
-    if (!transport) transport = make_node_transport(authority_.credentials(name, role));
+    if (!transport) transport = make_tls_transport(authority_.credentials(name, role), {});
     return *transport;
   }
   RawCaller connect(Transport& transport, std::size_t node, const wire::SessionId& session = wire::random_session_id()) {

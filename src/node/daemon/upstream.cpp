@@ -25,10 +25,11 @@ class OutgoingCredit final : public Outgoing {
 
 }  // namespace
 
-Upstream::Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& channel)
+Upstream::Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& channel, Status source_access)
     : core_(core),
       caller_(std::move(caller)),
       channel_(channel),
+      source_access_(std::move(source_access)),
       turns_max_(core.options.connection_turns()),
       credit_requests_(static_cast<std::uint32_t>(
           std::clamp<std::size_t>(2 * turns_max_, wire::kCreditRequests, limits::kNodeRequestsPerCallerMax))),
@@ -239,7 +240,7 @@ void Upstream::run() {
 Status Upstream::open_video(Request& request) {
   const MutexLock lock(video_mutex_);
   // Whoever has installed the stage has seen that there is one.
-  if (!video_) video_ = core_.options.video->open();
+  if (!video_) video_ = core_.options.video->open(source_access_);
   return request.stage->open_video(*video_, request.tensors, request.timing, core_.buffers, request.deadline, request.cancel);
 }
 

@@ -22,7 +22,7 @@ struct NodeCore;
 class Upstream {
  public:
   // The core must outlive it, the channel close().
-  Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& channel);
+  Upstream(NodeCore& core, std::shared_ptr<Caller> caller, Channel& channel, Status source_access);
   Upstream(const Upstream&) = delete;
   Upstream& operator=(const Upstream&) = delete;
 
@@ -96,6 +96,7 @@ class Upstream {
   NodeCore& core_;
   const std::shared_ptr<Caller> caller_;
   Channel& channel_;
+  const Status source_access_;
   const std::size_t turns_max_;
   const std::uint32_t credit_requests_;
   Outbox outbox_;

@@ -30,7 +30,8 @@ class NodeVideo {
   virtual ~NodeVideo() = default;
   // kUnsupported: this node makes no pictures of that, and why. REQUIRES: is_of_camera(codec).
   virtual Status check(const Codec& codec) = 0;
-  virtual std::unique_ptr<ConnectionVideo> open() = 0;
+  // `source_access`: the error for a request that names one of the node's cameras, unless it is good.
+  virtual std::unique_ptr<ConnectionVideo> open(const Status& source_access) = 0;
 };
 
 }  // namespace tideline

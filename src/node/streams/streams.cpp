@@ -105,6 +105,14 @@ void Streams::resume_stored() {
   for (StreamStore::Stream& stream : *stored) {
     const Sha256 id = stream.request.id;
     if (streams_.contains(id)) continue;
+    if (options_.may_resume && !options_.may_resume(stream.owner)) {
+      log(LogLevel::kWarning,
+          fmt::format("task '{0}' is paused, and its results are kept: '{1}' does not own this node's sources; "
+                      "if it should, add --owner {1}",
+                      printable(stream.request.task), stream.owner));
+      store_->pause(id);
+      continue;
+    }
     streams_.emplace(id, std::make_shared<CameraStream>(*place_, std::move(stream))).first->second->resume();
   }
 }

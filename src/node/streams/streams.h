@@ -37,6 +37,8 @@ struct StreamsOptions {
   NamedSinks sinks = {};
   std::string sinks_folder = {};    // the working directory of their commands
   std::optional<Bytes> quota = {};  // of one owner's streams and results; absent: no limit
+  // Whether a stored stream of this owner may run. Null: all may.
+  std::function<bool(const std::string& owner)> may_resume = nullptr;
   DeviceLimits device_limits = {};
   int workers = 1;  // of the node
 };

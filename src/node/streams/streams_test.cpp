@@ -72,7 +72,7 @@ class MadeUpDecoders final : public NodeVideo {
  public:
   explicit MadeUpDecoders(std::string picture) : picture_(std::move(picture)) {}
   Status check(const Codec&) override { return {}; }
-  std::unique_ptr<ConnectionVideo> open() override { return std::make_unique<Connection>(*this); }
+  std::unique_ptr<ConnectionVideo> open(const Status& /*source_access*/) override { return std::make_unique<Connection>(*this); }
   std::atomic<int> to_lose{0};
   std::atomic<int> shown{0};
 

@@ -10,11 +10,12 @@ namespace {
 
 class OneConnection final : public ConnectionVideo {
  public:
-  explicit OneConnection(CameraPictures* cameras) : cameras_(cameras) {}
+  OneConnection(CameraPictures* cameras, Status source_access) : cameras_(cameras), source_access_(std::move(source_access)) {}
   Result<std::optional<std::string>> picture(std::span<const std::byte> bytes, SteadyTime deadline,
                                              const CancelToken& cancel) override {
     const std::string_view piece(reinterpret_cast<const char*>(bytes.data()), bytes.size());
     if (cameras_ != nullptr && camera::is_camera_moment(piece)) {
+      TIDELINE_CHECK_OK(source_access_);
       TIDELINE_TRY(const camera::CameraMoment moment, camera::parse_camera_moment(piece));
       TIDELINE_TRY(const auto shown, cameras_->picture(moment, deadline, cancel));
       return std::optional(*shown);
@@ -26,6 +27,7 @@ class OneConnection final : public ConnectionVideo {
 
  private:
   CameraPictures* const cameras_;
+  const Status source_access_;
   camera::VideoDecoder decoder_;
 };
 
@@ -42,6 +44,8 @@ Status VideoDecoders::check(const Codec& codec) {
   return *checked_;
 }
 
-std::unique_ptr<ConnectionVideo> VideoDecoders::open() { return std::make_unique<OneConnection>(cameras_); }
+std::unique_ptr<ConnectionVideo> VideoDecoders::open(const Status& source_access) {
+  return std::make_unique<OneConnection>(cameras_, source_access);
+}
 
 }  // namespace tideline::streams

@@ -16,7 +16,7 @@ class VideoDecoders final : public NodeVideo {
   explicit VideoDecoders(CameraPictures* cameras = nullptr) : cameras_(cameras) {}
   // Looks once, when somebody first asks.
   Status check(const Codec& codec) override;
-  std::unique_ptr<ConnectionVideo> open() override;
+  std::unique_ptr<ConnectionVideo> open(const Status& source_access) override;
 
  private:
   CameraPictures* const cameras_;

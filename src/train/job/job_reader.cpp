@@ -145,7 +145,7 @@ Status read_server_addresses(const YamlNode& yaml, std::size_t max, std::vector<
     const bool has_name = at != std::string::npos;
     const auto address = parse_address(has_name ? text.substr(at + 1) : text);
     if (!address || address->port == 0 || (has_name && !is_node_name(text.substr(0, at))))
-      return each.error(fmt::format("expected HOST:PORT, or NAME@HOST:PORT with --trust, not '{}'", printable(text)));
+      return each.error(fmt::format("expected NAME@HOST:PORT, or HOST:PORT on loopback, not '{}'", printable(text)));
     if (std::ranges::find(addresses, text) != addresses.end()) return each.error("this server is listed twice");
     addresses.push_back(std::move(text));
   }

@@ -49,6 +49,13 @@ Result<std::unique_ptr<Connection>> connect_member(Transport& transport, const M
                transport.connect(member.address, std::min(deadline, deadline_in(limits::kConnectTimeout)), cancel));
   const trust::Identity* const proven = connection->identity();
   if (proven == nullptr || (proven->role == trust::Role::kNode && proven->name == member.node)) return connection;
+  if (member.node.empty() && proven->role == trust::Role::kNode) {
+    // Workers on this machine have no node's name.
+    if (is_loopback(member.address)) return connection;
+    return with_fix(
+        {ErrorCode::kUnauthenticated, fmt::format("{} has the certificate of '{}'", to_string(member.address), proven->name)},
+        "name it as NAME@HOST:PORT");
+  }
   return Error{ErrorCode::kUnauthenticated, fmt::format("expected the certificate of node '{}', found that of {} '{}'",
                                                         printable(member.node), trust::to_string(proven->role), proven->name)};
 }

@@ -20,7 +20,7 @@
 #include "core/platform/writable.h"
 #include "models/data/class_folders.h"
 #include "models/data/model_files.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 #include "net/trust/credentials.h"
 #include "planning/cluster/cluster.h"
 #include "planning/cluster/monthly_budget.h"
@@ -271,9 +271,8 @@ Result<Workers> find_workers(const Job& job, const RunRequest& request, Transpor
 Status add_running_servers(const Job& job, bool has_trust, Workers& workers) {
   for (const std::string& text : job.servers.addresses) {
     TIDELINE_TRY(const MemberAddress server, parse_member_address(text));
-    if (server.node.empty() == has_trust)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("server '{}': write NAME@HOST:PORT with --trust, and HOST:PORT without it", text)};
+    if (server.node.empty() && has_trust)
+      return Error{ErrorCode::kInvalidArgument, fmt::format("server '{}': write NAME@HOST:PORT with --trust", text)};
     workers.servers.push_back(server.address);
     workers.nodes.push_back(server.node);
   }
@@ -442,7 +441,7 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
   std::unique_ptr<WorkerProcesses> here;
   if (request.cluster.empty()) {
     TIDELINE_TRY(std::vector<WorkerPlace> places, places_of(job, request));
-    TIDELINE_TRY(here, WorkerProcesses::start(job, std::move(places), request.credentials, control.serve, control.cancel));
+    TIDELINE_TRY(here, WorkerProcesses::start(job, std::move(places), request.access.credentials, control.serve, control.cancel));
   }
   if (control.on_copied) control.on_copied();
   TIDELINE_TRY(const std::string for_workers, model_of_workers(job, file, control));
@@ -487,9 +486,9 @@ Result<TrainedRun> conduct(const RunRequest& request, const RunControl& control)
                    fmt::format("model and teacher are {} together; at most {} are sent to workers", format_bytes(sent.size()),
                                format_bytes(limits::kTrainModelBytesMax))};
   }
-  const auto transport = make_node_transport(request.credentials);
+  const auto transport = make_node_transport(request.access);
   TIDELINE_TRY(Workers workers, find_workers(job, request, *transport, std::move(here), control));
-  TIDELINE_CHECK_OK(add_running_servers(job, request.credentials != nullptr, workers));
+  TIDELINE_CHECK_OK(add_running_servers(job, request.access.credentials != nullptr, workers));
 
   TrainOptions options{.transport = workers.paced ? *workers.paced : *transport,
                        .workers = workers.addresses,

@@ -11,6 +11,7 @@
 
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "net/access/node_access.h"
 #include "train/job/job.h"
 #include "train/report/outcome.h"
 #include "train/run/coordinator.h"
@@ -30,7 +31,7 @@ struct RunRequest {
   double slowdown = 1;
   bool resume = false;
   // Null: plain TCP. Workers on this machine use them too.
-  std::shared_ptr<trust::Credentials> credentials = nullptr;
+  NodeAccess access = {};
   bool is_emulated() const {
     return !emulate.empty() || !bandwidth.empty() || !bandwidth_back.empty() || !rtt.empty() || slowdown != 1;
   }

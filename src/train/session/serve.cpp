@@ -14,8 +14,9 @@
 #include "models/data/class_folders.h"
 #include "models/data/data_folder.h"
 #include "models/data/model_files.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 #include "net/trust/credentials.h"
+#include "net/trust/names.h"
 #include "train/hire/paced.h"
 #include "train/job/column_rules.h"
 #include "train/job/job_data.h"
@@ -128,11 +129,11 @@ Status check_worker_credentials(trust::Credentials& credentials) {
 }
 
 Status serve_workers(const ServeRequest& request, const ServeControl& control) {
-  if (request.credentials ? !is_node_name(request.coordinator) : !request.coordinator.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "--trust and --coordinator go together; give the name in the coordinator's certificate"};
-  if (request.credentials) TIDELINE_CHECK_OK(check_worker_credentials(*request.credentials));
-  const auto transport = make_node_transport(request.credentials, {.connections_max = 4 * limits::kTrainWorkersMax});
+  const auto& credentials = request.access.credentials;
+  if (request.coordinator.empty() ? credentials != nullptr : !is_node_name(request.coordinator))
+    return Error{ErrorCode::kInvalidArgument, "--coordinator must give the name in the coordinator's certificate"};
+  if (credentials) TIDELINE_CHECK_OK(check_worker_credentials(*credentials));
+  const auto transport = make_node_transport(request.access, {.connections_max = 4 * limits::kTrainWorkersMax});
   std::vector<std::unique_ptr<Listener>> listeners;
   for (std::size_t i = 0; i < request.count; ++i) {
     TIDELINE_TRY(auto listener, transport->listen({request.listen, 0}));
@@ -163,7 +164,7 @@ Status serve_workers(const ServeRequest& request, const ServeControl& control) {
          .make_learner = make,
          .class_names = [&data, worker = static_cast<std::uint32_t>(request.first + i)] { return data.class_names(worker); },
          .cancel = control.cancel,
-         .coordinator = request.coordinator});
+         .coordinator = request.coordinator.empty() ? std::string(trust::kCoordinator) : request.coordinator});
   };
   std::vector<std::thread> threads;
   // A thread that cannot be had ends those there are; none may be left running.

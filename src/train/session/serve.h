@@ -9,6 +9,7 @@
 #include "core/base/address.h"
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "net/access/node_access.h"
 
 namespace tideline::trust {
 class Credentials;
@@ -24,8 +25,8 @@ struct ServeRequest {
   std::size_t count = 1;
   std::vector<std::string> places;  // of each (train/hire/paced.h), where a site is emulated
   bool is_silent = false;           // says nothing of pictures that were left out
-  // For TLS: a certificate of role node, and the only name that may coordinate these workers. Both or neither.
-  std::shared_ptr<trust::Credentials> credentials = nullptr;
+  NodeAccess access = {.node = "node"};
+  // The only certificate name that may coordinate these workers. Required with a trust folder; otherwise the account's caller.
   std::string coordinator = {};
 };
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "models/compress/graph_edit.h"
-#include "net/transport/tls.h"
+#include "net/access/node_access.h"
 #include "planning/cluster/monthly_budget.h"
 #include "train/exits/head.h"
 #include "train/files/own_config.h"
@@ -101,7 +101,7 @@ Result<FederatedHead> train_federated_head(const Trunk& trunk, const InputSectio
   TIDELINE_TRY(const Cluster cluster, load_cluster(request.cluster));
   TIDELINE_CHECK_OK(check_no_monthly_budget(cluster));
   TIDELINE_TRY(Job job, federated_job(cluster, trunk, section, request));
-  const auto transport = make_node_transport(request.credentials);
+  const auto transport = make_node_transport(request.access);
   TIDELINE_TRY(const auto hired, hire_workers(*transport, cluster, job, control.cancel));
   // The cluster may also list cameras and servers, which say that they do not train.
   const auto others =

@@ -12,11 +12,8 @@
 
 #include "core/base/control.h"
 #include "models/input/picture_files.h"
+#include "net/access/node_access.h"
 #include "train/exits/frozen_trunk.h"
-
-namespace tideline::trust {
-class Credentials;
-}
 
 namespace tideline::train {
 
@@ -28,10 +25,10 @@ struct NewHeadRequest {
   std::size_t epochs = 0;   // 0: chosen by the number of images
   std::uint64_t seed = 1;
   int threads = 1;
-  std::string cluster;                              // a file; `images` is then in the data folder of each of its nodes
-  double quorum = 0.5;                              // the share of the training nodes that must be ready
-  std::shared_ptr<trust::Credentials> credentials;  // null: plain TCP
-  std::vector<std::string> inputs;                  // the model's files
+  std::string cluster;  // a file; `images` is then in the data folder of each of its nodes
+  double quorum = 0.5;  // the share of the training nodes that must be ready
+  NodeAccess access = {};
+  std::vector<std::string> inputs;  // the model's files
   std::function<void(const std::string&)> note = [](const std::string&) {};
 };
 

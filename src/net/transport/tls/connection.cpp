@@ -6,6 +6,7 @@
 
 #include "core/base/log.h"
 #include "net/transport/receive_parts.h"
+#include "net/transport/tcp/dial.h"
 #include "net/wire/messages.h"
 
 namespace tideline::tls {
@@ -17,13 +18,15 @@ TlsConnection::TlsConnection(std::unique_ptr<Connection> inner, std::shared_ptr<
       side_(side),
       session_(credentials_->policy(), side, anonymous_clients, inner_->peer()) {}
 
-Status TlsConnection::handshake(SteadyTime deadline) {
+Status TlsConnection::handshake(SteadyTime deadline, LinkTrust& link_trust) {
   while (true) {
     const Result<bool> done = session_.handshake();
     const Status flushed = flush(deadline);
-    if (!done) return done.error();
+    if (!done) return with_admission(done.error(), link_trust);
     // The connection has been shut down, so this must not look like a wait.
     if (!flushed) return Error{ErrorCode::kDisconnected, flushed.error().message};
+    if (*done && side_ == trust::Side::kServer && identity() != nullptr)
+      link_trust.note_peer(credentials_, *identity(), caller_host());
     if (*done) return {};
     const bool is_first = inner_->counters().received_bytes == 0;
     auto got = inner_->receive_some(session_.input_space(), deadline);
@@ -35,19 +38,32 @@ Status TlsConnection::handshake(SteadyTime deadline) {
   }
 }
 
+std::string TlsConnection::caller_host() const {
+  tcp::SocketAddress address{.size = sizeof(sockaddr_storage)};
+  const auto read_name = side_ == trust::Side::kClient ? ::getsockname : ::getpeername;
+  return read_name(descriptor(), address.get(), &address.size) == 0 ? tcp::numeric(address).host : "ADDRESS";
+}
+
+Error TlsConnection::with_admission(Error error, LinkTrust& link_trust) {
+  const std::string node = session_.unknown_node();
+  const std::string fix = node.empty() ? "" : link_trust.how_to_admit(side_, node, caller_host());
+  return fix.empty() ? error : with_fix({error.code, cause_of(error)}, fix);
+}
+
 Status TlsConnection::check_first_byte(std::byte first, SteadyTime deadline) {
   if (first == kHandshakeRecord || first == kAlertRecord) return {};
   if (first != kPlainHello) return Error{ErrorCode::kUnauthenticated, fmt::format("{} does not speak TLS", peer())};
   if (side_ == trust::Side::kClient)
-    return with_fix({ErrorCode::kUnauthenticated, fmt::format("{} does not use TLS", peer())}, "start that node with --trust");
+    return with_fix({ErrorCode::kUnauthenticated, fmt::format("{} does not use TLS", peer())},
+                    "update Tideline there (docs/operate/upgrade.md)");
   // A refusal in the plain protocol.
-  const Error refusal =
-      with_fix({ErrorCode::kUnauthenticated, "it requires TLS"}, "use --trust FOLDER with a certificate of its authority");
+  const Error refusal = with_fix({ErrorCode::kUnauthenticated, "it requires TLS"},
+                                 "use --trust FOLDER with a certificate of its authority, or give both ends the same --open-to");
   TIDELINE_TRY(const auto bytes,
                wire::encode_refusal({.role = wire::Role::kNode, .name = credentials_->identity().name}, refusal));
   const std::span<const std::byte> piece(bytes);
   (void)inner_->send({&piece, 1}, deadline);
-  return Error{ErrorCode::kUnauthenticated, fmt::format("{} is not accepted: it connected without --trust", peer())};
+  return Error{ErrorCode::kUnauthenticated, fmt::format("{} is not accepted: it connected without TLS", peer())};
 }
 
 Status TlsConnection::flush(SteadyTime deadline) {

@@ -5,8 +5,8 @@
 #include <mutex>
 #include <vector>
 
+#include "net/transport/tls.h"
 #include "net/transport/tls/session.h"
-#include "net/transport/transport.h"
 #include "net/trust/credentials.h"
 
 namespace tideline::tls {
@@ -20,7 +20,7 @@ class TlsConnection final : public Connection {
 
   // Before any other call. kDeadlineExceeded while it waits for the peer loses nothing, so a deadline of now polls. After a
   // rejection the peer has been sent the reason; closing at once may destroy that with a reset.
-  Status handshake(SteadyTime deadline);
+  Status handshake(SteadyTime deadline, LinkTrust& link_trust);
   Connection& socket() { return *inner_; }
 
   Status send(ConstPieces pieces, SteadyTime deadline) override;
@@ -41,6 +41,8 @@ class TlsConnection final : public Connection {
  private:
   Status flush(SteadyTime deadline);
   Status check_first_byte(std::byte first, SteadyTime deadline);
+  Error with_admission(Error error, LinkTrust& link_trust);
+  std::string caller_host() const;
   Status review_peer();
 
   const std::unique_ptr<Connection> inner_;

@@ -2,9 +2,11 @@
 
 #include <poll.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <condition_variable>
 #include <deque>
 #include <map>
@@ -30,11 +32,8 @@ constexpr std::chrono::seconds kLinger{1};
 
 class TlsListener final : public Listener {
  public:
-  TlsListener(std::unique_ptr<Listener> tcp, std::shared_ptr<trust::Credentials> credentials, bool anonymous_clients)
-      : tcp_(std::move(tcp)),
-        credentials_(std::move(credentials)),
-        anonymous_clients_(anonymous_clients),
-        thread_([this] { run(); }) {}
+  TlsListener(std::unique_ptr<Listener> tcp, std::shared_ptr<LinkTrust> link_trust, bool anonymous_clients)
+      : tcp_(std::move(tcp)), trust_(std::move(link_trust)), anonymous_clients_(anonymous_clients), thread_([this] { run(); }) {}
   ~TlsListener() override {
     TlsListener::shutdown();
     thread_.join();
@@ -66,7 +65,8 @@ class TlsListener final : public Listener {
 
  private:
   struct Handshake {
-    std::unique_ptr<TlsConnection> connection;  // null once it is over
+    std::unique_ptr<Connection> connection;  // null once it is over
+    TlsConnection* tls = nullptr;            // the same, from the first byte on
     std::string host;
     SteadyTime deadline;
     bool is_rejected = false;
@@ -103,18 +103,43 @@ class TlsListener final : public Listener {
     std::erase_if(handshakes_, [](const Handshake& handshake) { return !handshake.connection; });
   }
 
+  void establish(Handshake& handshake) {
+    const std::lock_guard lock(mutex_);
+    established_.push_back(std::move(handshake.connection));
+    changed_.notify_all();
+  }
+
+  void choose_protocol(Handshake& handshake) {
+    const int socket = handshake.connection->descriptor();
+    std::byte first{};
+    const ssize_t count = ::recv(socket, &first, 1, MSG_PEEK | MSG_DONTWAIT);
+    if (count < 0 && (errno == EAGAIN || errno == EINTR)) return;
+    if (count > 0 && first != kHandshakeRecord && trust_->is_plain(socket, trust::Side::kServer)) return establish(handshake);
+    // The owner may have given up, and the account of a closed socket is unknown.
+    if (count <= 0 || handshake.connection->ended()) return handshake.connection.reset();
+    auto credentials = trust_->credentials();
+    if (!credentials) {
+      rejections_.log(LogLevel::kWarning, handshake.host + " is not accepted: " + credentials.error().message);
+      return handshake.connection.reset();
+    }
+    auto connection = std::make_unique<TlsConnection>(std::move(handshake.connection), std::move(*credentials),
+                                                      trust::Side::kServer, anonymous_clients_);
+    handshake.tls = connection.get();
+    handshake.connection = std::move(connection);
+  }
+
   void advance(Handshake& handshake, SteadyTime now) {
+    if (handshake.tls == nullptr) choose_protocol(handshake);
+    if (handshake.tls == nullptr) return;
     if (handshake.is_rejected) {
       std::array<std::byte, 4096> waste{};
-      const auto got = handshake.connection->socket().receive_some(waste, now);
+      const auto got = handshake.tls->socket().receive_some(waste, now);
       if (!got && got.error().code != ErrorCode::kDeadlineExceeded) handshake.connection.reset();
       return;
     }
-    const Status done = handshake.connection->handshake(now);
+    const Status done = handshake.tls->handshake(now, *trust_);
     if (done) {
-      const std::lock_guard lock(mutex_);
-      established_.push_back(std::move(handshake.connection));
-      changed_.notify_all();
+      establish(handshake);
     } else if (done.error().code == ErrorCode::kUnauthenticated) {
       rejections_.log(LogLevel::kWarning, done.error().message);
       handshake.is_rejected = true;
@@ -138,10 +163,12 @@ class TlsListener final : public Listener {
       }
       if (handshakes_.size() >= limit_) drop_one();
       const std::string peer = (*accepted)->peer();
-      handshakes_.push_back({.connection = std::make_unique<TlsConnection>(std::move(*accepted), credentials_,
-                                                                           trust::Side::kServer, anonymous_clients_),
-                             .host = peer.substr(0, peer.rfind(':')),
-                             .deadline = deadline_in(limits::kHandshakeTimeout)});
+      Handshake handshake{.connection = std::move(*accepted),
+                          .host = peer.substr(0, peer.rfind(':')),
+                          .deadline = deadline_in(limits::kHandshakeTimeout)};
+      // Most clients have spoken already.
+      advance(handshake, std::chrono::steady_clock::now());
+      if (handshake.connection) handshakes_.push_back(std::move(handshake));
     }
     return true;
   }
@@ -156,7 +183,7 @@ class TlsListener final : public Listener {
   }
 
   const std::unique_ptr<Listener> tcp_;
-  const std::shared_ptr<trust::Credentials> credentials_;
+  const std::shared_ptr<LinkTrust> trust_;
   const bool anonymous_clients_;
   const std::size_t limit_ = handshakes_max();
   LogLimit rejections_;
@@ -181,9 +208,9 @@ std::size_t handshakes_max() {
   return std::clamp<std::size_t>(files.rlim_cur / 4, 1, kHandshakesMax);
 }
 
-std::unique_ptr<Listener> make_listener(std::unique_ptr<Listener> tcp, std::shared_ptr<trust::Credentials> credentials,
+std::unique_ptr<Listener> make_listener(std::unique_ptr<Listener> tcp, std::shared_ptr<LinkTrust> link_trust,
                                         bool anonymous_clients) {
-  return std::make_unique<TlsListener>(std::move(tcp), std::move(credentials), anonymous_clients);
+  return std::make_unique<TlsListener>(std::move(tcp), std::move(link_trust), anonymous_clients);
 }
 
 }  // namespace tideline::tls

@@ -4,11 +4,7 @@
 #include <cstddef>
 #include <memory>
 
-#include "net/transport/transport.h"
-
-namespace tideline::trust {
-class Credentials;
-}
+#include "net/transport/tls.h"
 
 namespace tideline::tls {
 
@@ -16,8 +12,9 @@ namespace tideline::tls {
 std::size_t handshakes_max();
 
 // One thread drives all handshakes without blocking, so a peer that stalls holds no thread and no connection of the node. At the
-// limit, the oldest handshake of the host with the most is dropped. `tcp` is a listener of the TCP transport.
-std::unique_ptr<Listener> make_listener(std::unique_ptr<Listener> tcp, std::shared_ptr<trust::Credentials> credentials,
+// limit, the oldest handshake of the host with the most is dropped. A client's first byte tells whether it uses TLS.
+// `tcp` is a listener of the TCP transport.
+std::unique_ptr<Listener> make_listener(std::unique_ptr<Listener> tcp, std::shared_ptr<LinkTrust> link_trust,
                                         bool anonymous_clients);
 
 }  // namespace tideline::tls

@@ -170,13 +170,17 @@ Status Session::wants_input(int result) {
   return *failure_;
 }
 
-Error Session::explain(int kind) const {
+Error Session::explain(int kind) {
   const int reason = ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL ? ERR_GET_REASON(ERR_peek_error()) : 0;
   const std::string text = trust::openssl_reason();
   const auto rejected = [&](std::string_view why) {
     return Error{ErrorCode::kUnauthenticated, fmt::format("{} is not accepted: {}", address_, why)};
   };
   if (kind == SSL_ERROR_ZERO_RETURN) return {ErrorCode::kDisconnected, fmt::format("{} closed the connection", address_)};
+  if (side_ == trust::Side::kClient)
+    unknown_node_ = peer_.verdict.unknown_name;
+  else if (reason == SSL_AD_REASON_OFFSET + SSL_AD_UNKNOWN_CA && policy_->identity())
+    unknown_node_ = policy_->identity()->name;
   if (!peer_.verdict.reason.empty()) return with_fix(rejected(peer_.verdict.reason), peer_.verdict.fix);
   if (const auto [why, fix] = rejection_of(reason - SSL_AD_REASON_OFFSET); !why.empty())
     return with_fix({ErrorCode::kUnauthenticated, fmt::format("{} refused the connection: {}", address_, why)}, fix);

@@ -49,6 +49,9 @@ class Session {
 
   // After the handshake. Null for an anonymous client.
   const trust::Identity* identity() const { return peer_.verdict.identity ? &*peer_.verdict.identity : nullptr; }
+  // After a handshake that has failed because client and server have different authorities: the name in the server's
+  // certificate. Otherwise empty.
+  const std::string& unknown_node() const { return unknown_node_; }
   // Checks the peer again if `policy` is a newer one, and fails the session if it is no longer accepted or if our own certificate
   // has expired meanwhile.
   Status review(const std::shared_ptr<const trust::Policy>& policy);
@@ -59,7 +62,7 @@ class Session {
   static int write_output(BIO* bio, const char* bytes, std::size_t size, std::size_t* count);
   // After an OpenSSL call that returned `result`: succeeds if it only needs more input.
   Status wants_input(int result);
-  Error explain(int kind) const;
+  Error explain(int kind);
 
   const std::shared_ptr<const trust::Policy> policy_;
   std::weak_ptr<const trust::Policy> reviewed_;
@@ -75,6 +78,7 @@ class Session {
   std::uint64_t records_with_key_ = 0;
   bool is_established_ = false;
   std::optional<Error> failure_;
+  std::string unknown_node_;
   trust::TlsSession session_;
 };
 
