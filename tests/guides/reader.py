@@ -8,6 +8,7 @@ are illustrations.
 
 Only these things differ from the page:
 - 192.0.2.N becomes a loopback address of this process, with the same port; the camera's becomes that of rtsp_camera.py.
+- `trust join` runs with a home folder of its own, as on another machine, and gets the last token that was printed.
 - yolox_nano.onnx, photo.jpg and the like are the reader's own models and inputs: reader_files.py provides them.
 - The model hub is a mock, with yolox_nano.onnx as the default detector.
 - `make` is skipped, because this test is part of `make test`. build/release/bin leads to the programs under test.
@@ -77,9 +78,9 @@ class Reader(contextlib.ExitStack):
         self.folder, self.logs = folder / "work", folder / "logs"
         self.folder.mkdir()
         self.logs.mkdir()
-        self.environment = {**os.environ, "no_proxy": "*"}
+        self.environment = {**os.environ, "no_proxy": "*", "XDG_STATE_HOME": str(folder / "state")}
         self.commands, self.background = [], []
-        self.camera = self.broker = self.coordinator = None
+        self.camera = self.broker = self.coordinator = self.invitation = None
         # No other process uses this network at the same time, unless their ids differ by a multiple of 32,512.
         self.network = f"127.{1 + os.getpid() // 256 % 127}.{os.getpid() % 256}."
         self.bring("photo.jpg")
@@ -184,6 +185,15 @@ class Reader(contextlib.ExitStack):
             self.background.remove(command)
             command.process.send_signal(signal.SIGINT)
             return self.finish(command)
+        if line.startswith("tideline fleet invite server "):
+            self.invitation = self.spawn(line)
+            self.wait_for("a token", lambda: "tljoin1." in self.invitation.stdout.read_text())
+            return self.invitation
+        if line.startswith("tideline trust join "):
+            assert line in self.invitation.stdout.read_text()
+            command = self.run(f"grep tljoin1 {self.invitation.stdout} | XDG_STATE_HOME={self.logs}/server {line}")
+            self.finish(self.invitation)
+            return command
         if line.startswith("tideline fleet down "):
             self.background.remove(self.coordinator)
             command = self.run(line)

@@ -63,7 +63,7 @@ class Machine:
 
 class Site(Machine):
     def __init__(self, stack, root, name, router, address, clock):
-        super().__init__(stack, root, name, router.inside, address, "--cameras", "cameras.yaml")
+        super().__init__(stack, root, name, router.inside, address, "--cameras", "cameras.yaml", "--owner", f"{name}-coordinator")
         self.router, self.clock = router, clock
         self.run("trust", "issue", "../authority", f"{name}-coordinator", "--role", "caller", "--out", "caller")
         with self.host.entered():

@@ -114,7 +114,11 @@ bool owns_sources(const NodeOptions& node, const std::string& name) {
          std::ranges::count(node.owners, name) > 0;
 }
 
-Status may_use_sources(const NodeOptions& node, const trust::Identity* peer, const Principal& principal) {
+Status may_use_sources(const NodeOptions& node, const trust::Identity* peer, const wire::Hello& hello,
+                       const Principal& principal) {
+  if (hello.role == wire::Role::kNode)
+    return denied(
+        fmt::format("the cameras, sensors and sinks of node '{}' need a direct connection from their owner", node.name));
   for (const std::string& name : {principal.name, peer != nullptr ? peer->name : std::string()})
     if (!owns_sources(node, name))
       return with_fix(denied(fmt::format("'{}' does not own the cameras, sensors and sinks of node '{}'", name, node.name)),

@@ -123,7 +123,7 @@ Result<std::shared_ptr<Caller>> NodeConnection::join_caller() {
   const trust::Identity* const peer = channel_.connection().identity();
   TIDELINE_TRY(const Principal claimed, principal_of(peer, hello_));
   const Principal principal = as_known_to(core_.options, claimed);
-  source_access_ = may_use_sources(core_.options, peer, principal);
+  source_access_ = may_use_sources(core_.options, peer, hello_, principal);
   if (!quota_) {
     TIDELINE_TRY(quota_, core_.connection_quota.reserve(principal));
   }

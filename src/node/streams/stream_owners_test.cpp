@@ -3,6 +3,7 @@
 #include <fstream>
 
 #include "core/image/encode.h"
+#include "node/daemon/authorisation.h"
 #include "node/daemon/tls_nodes_fixture.h"
 #include "node/streams/streams.h"
 
@@ -36,6 +37,7 @@ class StreamOwners : public TlsNodesTest {
  protected:
   void SetUp() override {
     TlsNodesTest::SetUp();
+    options_[0].owners = {"alice", "bob"};
     std::ofstream(folder_ + "/photo.jpg") << picture_;
     std::ofstream(folder_ + "/model.yaml") << "input: {size: [32, 32], channels: grey}\n";
     auto loaded = load_model_bytes(*zoo_model("lenet5", 1), "lenet5",
@@ -56,9 +58,12 @@ class StreamOwners : public TlsNodesTest {
     const auto open = [this](const camera::CameraSettings&) -> Result<std::unique_ptr<camera::FrameReader>> {
       return std::unique_ptr<camera::FrameReader>(std::make_unique<StillCamera>(picture_));
     };
-    streams_ = Streams::open(
-                   {.node = "camera", .cameras = {{"door", {.address = "still"}}}, .folder = folder_ + "/streams", .open = open},
-                   transport_of(0))
+    streams_ = Streams::open({.node = "camera",
+                              .cameras = {{"door", {.address = "still"}}},
+                              .folder = folder_ + "/streams",
+                              .open = open,
+                              .may_resume = [this](const std::string& owner) { return owns_sources(options_[0], owner); }},
+                             transport_of(0))
                    .value();
     options_[0].streams = streams_.get();
     start(0);
@@ -134,8 +139,7 @@ TEST_F(StreamOwners, OnlyTheNodesOwnCertificateListsAndEndsEveryStream) {
     EXPECT_TRUE(
         (*peer)->read_streams(wire::ReadStreams{.streams = {}, .wants_list = true}, uncancellable(later()))->news.listed.empty())
         << name << originator;
-    EXPECT_TRUE(
-        fails_with((*peer)->end_stream({.id = id_}, uncancellable(later())), ErrorCode::kPermissionDenied, "another identity"));
+    EXPECT_TRUE(fails_with((*peer)->end_stream({.id = id_}, uncancellable(later())), ErrorCode::kPermissionDenied, ""));
   };
   expect_no_access(as("camera"), wire::Role::kCaller, "caller", "");
   expect_no_access(as("other", trust::Role::kNode), wire::Role::kCaller, "caller", "");
@@ -154,9 +158,41 @@ TEST_F(StreamOwners, OnlyTheNodesOwnCertificateListsAndEndsEveryStream) {
   EXPECT_TRUE(ask("bob", request()));
 }
 
+TEST_F(StreamOwners, NeitherAnotherIdentityNorANodeThatClaimsTheOwnerGetsTheCamera) {
+  EXPECT_TRUE(fails_with(ask("carol", request()), ErrorCode::kPermissionDenied, "--owner carol"));
+  const auto claim = [&](const std::string& node, wire::Role role) {
+    const auto peer = Peer::connect({.transport = &as(node, trust::Role::kNode),
+                                     .address = options_[0].listen,
+                                     .session = wire::random_session_id(),
+                                     .own_name = node,
+                                     .peer_name = "camera",
+                                     .role = role,
+                                     .on_behalf_of = "caller alice"},
+                                    uncancellable(later()));
+    return peer.value()->end_stream({.id = id_}, uncancellable(later()));
+  };
+  EXPECT_TRUE(fails_with(claim("server", wire::Role::kCaller), ErrorCode::kPermissionDenied, "--owner server"));
+  // As when the server has the node forward to itself.
+  EXPECT_TRUE(fails_with(claim("camera", wire::Role::kNode), ErrorCode::kPermissionDenied, "direct connection"));
+  EXPECT_TRUE(ask("coordinator", request()));
+}
+
+TEST_F(StreamOwners, AFormerOwnersStreamPausesAndKeepsItsResults) {
+  ASSERT_TRUE(ask("alice", request()));
+  ASSERT_TRUE(has_results("alice"));
+  options_[0].owners = {};
+  restart_camera();
+  EXPECT_EQ(streams_->figures().streams, 0U);
+  EXPECT_FALSE(read("alice").exists);
+  options_[0].owners = {"alice"};
+  restart_camera();
+  EXPECT_TRUE(has_results("alice"));
+}
+
 TEST_F(StreamOwners, TheFirstCallerThatNamesAnOwnerlessStreamAdoptsIt) {
   ASSERT_TRUE(streams_->start(request(), {}, ""));
   restart_camera();
+  EXPECT_FALSE(read("carol").exists);
   EXPECT_EQ(listed("bob"), 1U);
   ASSERT_TRUE(has_results("alice"));
   EXPECT_TRUE(ask("alice", request()));
