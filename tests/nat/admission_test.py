@@ -54,12 +54,10 @@ class Machines(Case):
         with self.hosts[machine].entered():
             return self.tideline(line, *arguments, env=self.home(machine), **options)
 
-    def start_nodes(self, *options):
-        nodes = {}
-        for name in ("gateway", "server"):
+    def start_nodes(self, *options, names=("gateway", "server")):
+        for name in names:
             with self.hosts[name].entered():
-                nodes[name] = self.new_node(name, *options, listen=f"{HOSTS[name]}:7411", env=self.home(name)).start()
-        return nodes
+                self.new_node(name, *options, listen=f"{HOSTS[name]}:7411", env=self.home(name)).start()
 
     def admit(self, invitation=f"fleet invite server --listen {HOSTS['gateway']}"):
         with self.hosts["gateway"].entered():
@@ -117,9 +115,10 @@ class Invitation(Machines):
     def test_the_gateways_node_renews_and_revokes(self):
         self.admit()
         authority = self.folder / "gateway.state/tideline/trust/authority"
-        self.start_nodes()
+        self.start_nodes(names=["gateway"])
         token = self.on("gateway", "trust token", authority, "server", "--role", "node", "--valid", "6s").stdout
         first = self.on("server", f"trust join {HOSTS['gateway']}:7410 -o json", input=token).json()
+        self.start_nodes(names=["server"])
         show = f"trust show {first['folder']} -o json"
         self.wait_for("no renewal", lambda: self.on("server", show, exit_code=None).json()["serial"] != first["serial"])
         self.wait_for("the server is not used", lambda: self.on("gateway", "status cluster.yaml", exit_code=None).returncode == 0)
