@@ -215,7 +215,7 @@ class MixedSite(Commands):
         for file in "own.jsonl", "added.jsonl":
             self.wait_until(self.site, lambda file=file: {event["task"] for event in self.events(file)} == {"yard"})
 
-    def test_a_phone_always_needs_a_login(self):
+    def test_a_phone_keeps_a_given_login_and_can_be_read_only(self):
         password = re.search(r"password (\S+)", self.change("--phone", "--dashboard", self.dashboard))[1]
         self.login = {"Authorization": "Basic " + base64.b64encode(f"owner:{password}".encode()).decode()}
         shutil.copy(self.folder / "home/secrets/phone-login", self.folder / "mine")
@@ -223,7 +223,7 @@ class MixedSite(Commands):
         self.change("--phone", "--dashboard", self.dashboard, "--login-file", "mine")
         self.assertIn("on the phone, open", self.change("--phone", "--dashboard", self.dashboard))
         self.change("--unset", "dashboard-edit")
-        self.assertIn("without its login", self.change("--unset", "login-file", "--dashboard", "192.0.2.1:7480", exit_code=3))
+        self.change("--phone", "--dashboard", self.dashboard)
         with self.assertRaisesRegex(urllib.error.HTTPError, "403"):
             self.ask("pause", {"task": "door"})
 

@@ -134,7 +134,6 @@ class Sites(Commands):
         settings = (self.folder / "home/tideline-site.yaml").read_text()
         self.refused("at least 1 MB", "watch", "--site", "home", "--history-bytes", "3", *QUICK)
         proxied = ("watch", "--site", "home", "--dashboard-url", "https://site.example.org", "--dashboard-edit")
-        self.refused("needs a login", *proxied, *QUICK)
         self.assertEqual((self.folder / "home/tideline-site.yaml").read_text(), settings)
 
         (self.folder / "home/logins").write_text("admin:" + self.finish(self.start("openssl", "passwd", "-6", "test")))

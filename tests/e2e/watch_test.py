@@ -11,7 +11,6 @@ import subprocess
 import sys
 import tempfile
 import unittest
-import urllib.error
 import urllib.request
 
 from harness import BINARY, Case, frozen_costs, wait_for
@@ -91,18 +90,15 @@ class Watch(Commands):
         hub = self.enterContext(MockHub())
         commit = hub.publish("acme/people", {"yolov8n.onnx": (self.folder / "yolov8n.onnx").read_bytes()})
         self.environment |= {"HF_ENDPOINT": hub.url, "XDG_CACHE_HOME": str(self.folder / "cache")}
-        (self.folder / "key").write_text("k" * 32)
         door = self.camera("--user", "viewer", "--password", PASSWORD).replace("://", f"://viewer:{PASSWORD}@") + "/mjpeg"
         yard = f"{self.camera()}/snapshot.jpg?pwd=s3cr3t"
         command = (BINARY, "watch", "hf:acme/people", door, yard, "--answers", "events.jsonl", "--save", "site", *QUICK,
-                   "--dashboard", "127.0.0.1:0", "--api-key-file", "key")
+                   "--dashboard", "127.0.0.1:0")
         watch = self.start(*command)
         self.wait_for_person(watch, {"camera1", "camera2"})
         dashboard = self.logged(watch, r"dashboard.* at (http://\S+)")
         browser = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
-            browser.open(dashboard, timeout=TIMEOUT_S)
-        with browser.open(urllib.request.Request(dashboard, headers={"Authorization": "Bearer " + "k" * 32})) as page:
+        with browser.open(dashboard, timeout=TIMEOUT_S) as page:
             self.assertIn(b"<html", page.read())
         children = self.children(watch)
         watch.send_signal(signal.SIGINT)
@@ -111,7 +107,7 @@ class Watch(Commands):
         self.assertEqual([child for child in children if child.exists()], [])
         self.assertEqual(list(self.temporary.iterdir()), [])
         self.assertEqual({path.name for path in self.folder.iterdir()},
-                         {"yolov8n.onnx", "photo.jpg", "key", "cache", "events.jsonl", "site"})
+                         {"yolov8n.onnx", "photo.jpg", "cache", "events.jsonl", "site"})
 
         files = [path for path in (self.folder / "site").rglob("*") if path.is_file()]
         saved = {path.name: path.read_bytes() for path in files}

@@ -135,7 +135,7 @@ class Guides(unittest.TestCase):
         def after(command):
             if command.text.startswith("curl "):
                 (url,) = re.findall(r"api_url: (\S+)", "".join(body for _, body in code_blocks(RECORDERS)))
-                self.reader.run(self.reader.localise(f"curl --fail -F image=@photo.jpg -F api_key= '{url}'"))
+                self.reader.run(f"curl --fail -F image=@photo.jpg -F api_key= '{url.replace('192.0.2.10', '127.0.0.1')}'")
 
         self.reader.follow(RECORDERS, after)
         for command in (self.command("^curl .*detection$"), self.command("^curl .*api_key")):

@@ -1,4 +1,5 @@
 """Keys, logins and HTTPS of a real `fleet up` on loopback, with curl, Python's ssl module and openssl as clients."""
+import base64
 import contextlib
 import http.client
 import json
@@ -14,6 +15,8 @@ from harness import ROOT, THIRD_PARTY, TIMEOUT_S, Case, own_loopback_address, wa
 PHOTO = THIRD_PARTY / "photos/page.png"
 KEY, PASSWORD = "0123456789abcdef+key/=", "correct: h\u00f6rse"
 NAME = "gateway.test"
+LOGIN = ["-u", f"admin:{PASSWORD}"]
+LOGIN_HEADER = {"Authorization": "Basic " + base64.b64encode(f"admin:{PASSWORD}".encode()).decode()}
 PROTECTED = ["--api-key-file", "keys", "--login-file", "logins", "--https-certificate", "chain.pem", "--https-key", "key.pem"]
 
 
@@ -89,16 +92,16 @@ class ProtectedFleet(Case):
         connection.connect()
         return connection
 
-    def test_dashboard_requires_a_key_or_a_login(self):
+    def test_dashboard_requires_a_login_and_takes_no_key_of_a_recorder(self):
         self.wait_for_log(f"dashboard page at {self.dashboard}/")
         for path in ("/", "/state", "/events", "/picture/1", "/what-if", "/unknown"):
             self.assertEqual(self.status(path=path), 401, path)
-        for options in (["-u", f"admin:{PASSWORD}"], ["--anyauth", "-u", f"admin:{PASSWORD}"], ["-u", f"anyone:{KEY}"],
-                        ["--oauth2-bearer", KEY], ["-H", f"X-API-Key: {KEY}"]):
+        for options in (LOGIN, ["--anyauth", *LOGIN]):
             self.assertEqual(self.status(*options), 200, options)
-        for options in (["-u", "admin:hunter2"], ["-u", f"other:{PASSWORD}"], ["--oauth2-bearer", KEY[:-1]],
-                        ["--form-string", f"api_key={KEY}"]):
+        for options in (["-u", "admin:hunter2"], ["-u", f"other:{PASSWORD}"], ["--oauth2-bearer", KEY],
+                        ["-u", f"anyone:{KEY}"], ["-H", f"X-API-Key: {KEY}"], ["--form-string", f"api_key={KEY}"]):
             self.assertEqual(self.status(*options), 401, options)
+        self.assertEqual(self.status("--oauth2-bearer", KEY, path="/metrics"), 401)
         self.wait_for_log("refused a request from 127.")
 
     def test_a_login_does_not_admit_other_origins(self):
@@ -109,13 +112,13 @@ class ProtectedFleet(Case):
 
     def test_recorder_endpoint_takes_the_key_from_the_form(self):
         image, key = ["-F", "image=@page.png"], ["--form-string", f"api_key={KEY}"]
-        for options in (key + image, image + key, [*image, "--oauth2-bearer", KEY],
+        for options in (key + image, image + key, [*image, "--oauth2-bearer", KEY], [*image, "-u", f"anyone:{KEY}"],
                         [*key, *image, "-H", "Transfer-Encoding: chunked", "-H", "Expect: 100-continue"]):
             status, body = self.curl(f"{self.recorder}/scene", *options)
             self.assertEqual((status, json.loads(body)["success"]), (200, True), body)
         _, body = self.curl(f"{self.recorder}/custom/list", "--data-urlencode", f"api_key={KEY}")
         self.assertEqual(json.loads(body)["models"], ["door"])
-        for options in (image, ["-F", "api_key=", *image], ["-F", "api_key=hunter2", *image]):
+        for options in (image, ["-F", "api_key=", *image], ["-F", "api_key=hunter2", *image], LOGIN + image):
             status, body = self.curl(f"{self.recorder}/scene", *options)
             self.assertEqual((status, json.loads(body)["success"]), (401, False), body)
 
@@ -126,7 +129,7 @@ class ProtectedFleet(Case):
 
     def test_protocol_versions(self):
         for options in (["--tlsv1.3"], ["--tls-max", "1.2"]):
-            self.assertEqual(self.status("--oauth2-bearer", KEY, *options), 200)
+            self.assertEqual(self.status(*LOGIN, *options), 200)
         old = self.call("openssl", "s_client", "-connect", f"{self.host}:7300", "-tls1_1", "-cipher", "ALL:@SECLEVEL=0",
                         exit_code=None)
         self.assertIn("alert protocol version", old.stderr)
@@ -145,21 +148,24 @@ class ProtectedFleet(Case):
             self.assertEqual(self.curl(f"{self.recorder}/scene", "-F", "image=@page.png", "--oauth2-bearer", KEY)[0], 200)
 
     def test_edited_credentials_apply_without_a_restart(self):
+        def key_status(key):
+            return self.curl(f"{self.recorder}/custom/list", "--oauth2-bearer", key)[0]
+
         added, guest = "a-key-that-was-added-later", ["-u", f"guest:{PASSWORD}"]
         self.save("keys", f"{KEY}\n{added}\n")
         self.save("logins", self.login + self.login.replace("admin", "guest"))
-        wait_for("the additions apply", lambda: self.status("--oauth2-bearer", added) == self.status(*guest) == 200)
+        wait_for("the additions apply", lambda: key_status(added) == self.status(*guest) == 200)
         connection = self.connect()
-        connection.request("GET", "/events", headers={"X-API-Key": added})
+        connection.request("GET", "/events", headers={"Authorization": "Basic " + base64.b64encode(guest[1].encode()).decode()})
         events = connection.getresponse()
         self.assertEqual(events.readline(), b"retry: 1000\n")
         # An invalid line does not keep the removed key in force.
         self.save("keys", f"{KEY}\nhunter2\n")
         self.save("logins", self.login)
-        wait_for("the removals apply", lambda: self.status("--oauth2-bearer", added) == self.status(*guest) == 401)
+        wait_for("the removals apply", lambda: key_status(added) == self.status(*guest) == 401)
         wait_for("the event stream ends", lambda: not events.read1())
         self.wait_for_log("keys:2: an API key has")
-        self.assertEqual(self.status("--oauth2-bearer", KEY), 200)
+        self.assertEqual(key_status(KEY), 200)
         self.save("keys", KEY)
 
     def test_a_renewed_certificate_applies_without_a_restart(self):
@@ -173,7 +179,7 @@ class ProtectedFleet(Case):
                  lambda: served() == "first" and any("is not the key of" in line for line in self.lines))
         self.save("key.pem", self.read("second.key"))
         wait_for("the new certificate is served", lambda: served() == "second")
-        earlier.request("GET", "/state", headers={"X-API-Key": KEY})
+        earlier.request("GET", "/state", headers=LOGIN_HEADER)
         self.assertEqual(earlier.getresponse().status, 200)
 
     def test_https_alone_accepts_the_names_of_its_certificate(self):
@@ -194,6 +200,7 @@ class ProtectedFleet(Case):
                                  (["--api-key-file", ""], "--api-key-file"),
                                  (["--api-key-file", "first.key"], "first.key:1: "),
                                  (["--login-file", "plain"], "plain:1: .*htpasswd -B"),
+                                 (["--api-key-file", "keys"], "--api-key-file is for tasks that listen"),
                                  (["--login-file", "logins", "--dashboard", "off"], "--login-file needs the dashboard")):
             done = self.tideline("local", "fleet", "other.yaml", "--duration", "1s", *options, exit_code=None)
             self.assertNotEqual(done.returncode, 0, options)

@@ -163,6 +163,7 @@ async function assertNotFramed(browser, url) {
 async function showUnderAPath(browser) {
   let upstream;
   let removesPath = false;
+  let authorization = '';
   const strays = [];
   const origin = await listen((request, response) => {
     if (!request.url.startsWith('/sites/yard')) {
@@ -170,7 +171,7 @@ async function showUnderAPath(browser) {
       return response.writeHead(404).end();
     }
     const path = removesPath ? request.url.slice('/sites/yard'.length) : request.url;
-    const headers = { ...request.headers, host: upstream.host };
+    const headers = { ...request.headers, host: upstream.host, authorization };
     const inner = forward(upstream, { method: request.method, path, headers }, (reply) => {
       reply.on('error', () => response.destroy()).pipe(response.writeHead(reply.statusCode, reply.headers));
     });
@@ -182,6 +183,10 @@ async function showUnderAPath(browser) {
   const flags = ['--dashboard-url', url, '--dashboard-embed', `https://home.example.org,${portal}`, '--profile-time', '0.1'];
   const up = start('fleet', 'up', 'yard.yaml', '--page', '127.0.0.1:0', ...flags);
   upstream = new URL((await up.says(/page at (\S+)/))[1]);
+  // The proxy runs as the owner, and must not lend that to its clients.
+  assert.equal((await fetch(`${url}state`)).status, 401);
+  const header = readFileSync((await up.says(/ -H @(\S+)/))[1], 'utf8');
+  authorization = header.replace('Authorization: ', '').trim();
   const works = async (view) => {
     await view.locator('#summary', { hasText: '1 of 1 task' }).waitFor();
     await view.waitForFunction(() => ['#answers img', '#visits img'].every((each) => document.querySelector(each)?.naturalWidth > 0));
@@ -433,6 +438,7 @@ tasks:
   await findsNothingSerious(page, 'sensors');
   await page.locator('figure', { hasText: 'porch' }).locator('.trouble', { hasText: '--unset pause' }).waitFor();
   await adviseSlowCameras(page);
+  await pressTwice(page);
   await drawZones(page, url);
   // A real sensor would take 30 s to get this row.
   const unchecked = { task: 'pumps', sensor: 'new', state: 'silent', silent: true, time_ms: 1, values: [] };
@@ -441,6 +447,22 @@ tasks:
   await page.close();
   up.child.kill('SIGINT');
   assert.equal((await up.ended).code, 0);
+}
+
+/** A command that is given while another is pending is sent too, and its success does not hide the other's failure. */
+async function pressTwice(page) {
+  const sent = [];
+  await page.route(/\/pause$/, (route) => {
+    sent.push(route.request().postDataJSON().task);
+    return route.fulfill(sent.length === 1 ? { status: 400, json: { error: 'the disk is full' } } : { json: { notes: [] } });
+  });
+  await page.evaluate(async () => {
+    const { runCommand } = await import('./commands.js');
+    const status = document.getElementById('pause-status');
+    await Promise.all(['gate', 'shed'].map((task) => runCommand('pause', { task }, status, () => '')));
+  });
+  assert.deepEqual(sent, ['gate', 'shed']);
+  assert.equal(await page.locator('#pause-status').textContent(), 'Not changed: the disk is full');
 }
 
 /** The state of the real site, multiplied to 90 gateways and 1,000 tasks, of which one gateway is dead and one task late. */

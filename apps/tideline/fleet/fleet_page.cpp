@@ -1,5 +1,6 @@
 #include "fleet_page.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "core/base/address.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
+#include "net/http/generated_key.h"
 #include "options/http_options.h"
 
 namespace tideline::app {
@@ -36,6 +38,21 @@ Result<std::optional<page::HistorySettings>> history_settings(const PageArgument
   return std::optional(settings);
 }
 
+Status print_access(const Context& context, const page::SitePage& page, const http::Security& security) {
+  TIDELINE_TRY(const std::string client, http::prepare_client(security, page.address(), "/state"));
+  // The dashboard is of use without it.
+  if (const auto metrics = http::prepare_client(security, page.address(), "/metrics"); !metrics)
+    log(LogLevel::kWarning, metrics.error().message);
+  if (context.quiet) return {};
+  fmt::print(stderr, "dashboard page at {}\n", page.url());
+  if (client.empty()) return {};
+  if (!security.gate.generated.empty())
+    fmt::print(stderr, "in a browser, log in with any name and the key in {}\n",
+               printable(security.gate.generated.front()->key_file(), 400));
+  fmt::print(stderr, "{}\n", client);
+  return {};
+}
+
 }  // namespace
 
 void add_page_option(CLI::App& command, PageArguments& arguments) {
@@ -53,8 +70,7 @@ void add_page_option(CLI::App& command, PageArguments& arguments) {
                   "Origins whose pages may show the dashboard in a frame, separated by commas, such as "
                   "https://home.example.org:8123 (default: none)")
       ->type_name("ORIGINS");
-  command.add_flag("--dashboard-edit", arguments.edits,
-                   "Draw zones on the dashboard and save them in the fleet file; beyond loopback this needs --login-file");
+  command.add_flag("--dashboard-edit", arguments.edits, "Draw zones on the dashboard and save them in the fleet file");
   const page::VisitRetention retention;
   command
       .add_option("--history-days", arguments.history_days,
@@ -70,9 +86,20 @@ void add_page_option(CLI::App& command, PageArguments& arguments) {
   add_http_options(command, arguments.http);
 }
 
+Status check_credentials_apply(const PageArguments& arguments, const fleet::Fleet& fleet) {
+  if (!arguments.http.logins.empty() && arguments.address == "off")
+    return Error{ErrorCode::kInvalidArgument, "--login-file needs the dashboard; recorders and sensors use --api-key-file"};
+  if (!arguments.http.api_keys.empty() &&
+      std::ranges::none_of(fleet.tasks, [](const fleet::FleetTask& task) { return task.frames.listens(); }))
+    return Error{ErrorCode::kInvalidArgument,
+                 "--api-key-file is for tasks that listen for pictures or readings, and there is none. The dashboard takes its "
+                 "generated key or --login-file (docs/operate/dashboard.md#keys-logins-and-https)"};
+  return {};
+}
+
 Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
-                                                  const fleet::Fleet& fleet, const http::Security& security, double time_scale,
-                                                  const std::string& history_file) {
+                                                  const fleet::Fleet& fleet, const http::Protection& protection,
+                                                  double time_scale, const std::string& history_file) {
   TIDELINE_TRY(auto history, history_settings(arguments, history_file));
   const std::string& address = arguments.address;
   if (arguments.edits && address == "off")
@@ -83,6 +110,10 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
     return Error{ErrorCode::kInvalidArgument, "--dashboard-embed needs the dashboard: remove --dashboard off"};
   TIDELINE_TRY(page::Exposure exposure, page::parse_exposure(arguments.url, arguments.embedders));
   if (address == "off") return std::unique_ptr<page::SitePage>();
+  const auto listen = parse_address(address.empty() ? "127.0.0.1:0" : address);
+  if (!listen) return with_context(listen.error(), "--dashboard");
+  TIDELINE_TRY(const http::Security security,
+               http::protect(protection, {http::Purpose::kDashboard, *listen, exposure.proxy.host}));
   // "home" of site/home.yaml, and "site" of site/fleet.yaml.
   const std::filesystem::path path = std::filesystem::absolute(file);
   const std::string stem = path.stem().string(), folder = path.parent_path().filename().string();
@@ -94,12 +125,7 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
     log(LogLevel::kWarning, fmt::format("the dashboard is not available: {}", page.error().message));
     return std::unique_ptr<page::SitePage>();
   }
-  // Refused before any task starts.
-  if (arguments.edits) TIDELINE_CHECK_OK((*page)->allow_edits({}));
-  Address shown = (*page)->address();
-  if (arguments.final_port != 0) shown.port = arguments.final_port;
-  warn_if_exposed("the dashboard", shown, security);
-  if (!context.quiet) fmt::print(stderr, "dashboard page at {}\n", (*page)->url());
+  TIDELINE_CHECK_OK(print_access(context, **page, security));
   return page;
 }
 
@@ -107,10 +133,8 @@ std::shared_ptr<page::ZoneEditor> open_zone_editor(page::SitePage* page, const P
                                                    page::ZoneEditor::Reload reload) {
   if (page == nullptr || !(arguments.edits || arguments.edits_by_default)) return nullptr;
   auto editor = std::make_shared<page::ZoneEditor>(file, std::move(reload));
-  const Status allowed = page->allow_edits(editor);
-  if (allowed) return editor;
-  report_news({"the dashboard is read-only: " + allowed.error().message}, page);
-  return nullptr;
+  page->allow_edits(editor);
+  return editor;
 }
 
 void PageFollower::update() {

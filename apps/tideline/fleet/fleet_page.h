@@ -10,6 +10,7 @@
 #include "command.h"
 #include "control/coordinator/coordinator.h"
 #include "control/dashboard/site_page.h"
+#include "net/http/protection.h"
 #include "planning/fleet/fleet.h"
 
 namespace tideline::app {
@@ -18,21 +19,25 @@ struct PageArguments {
   std::string address;                   // empty: the default one
   std::string url;                       // of a reverse proxy; empty: there is none
   std::string embedders = {};            // --dashboard-embed
-  http::SecurityFiles http;              // also for the recorder endpoints
+  http::SecurityFiles http;              // also for the endpoints for pictures and readings
+  std::vector<IpNetwork> open_to = {};   // likewise
   bool edits = false;                    // --dashboard-edit
   std::optional<int> history_days = {};  // 0: visits are not recorded
   std::optional<std::string> history_bytes = {};
   bool edits_by_default = false;
   bool records_all_visits = false;  // as in site::Settings
-  std::uint16_t final_port = 0;     // for messages, while the options are tried on another port
 };
 
 void add_page_option(CLI::App& command, PageArguments& arguments);
 
-// Prints the dashboard's address on standard error. Null: the address is "off", or none was given and the default cannot be
+// kInvalidArgument for keys or logins that would open nothing of this fleet.
+Status check_credentials_apply(const PageArguments& arguments, const fleet::Fleet& fleet);
+
+// Prints the dashboard's address, and how to get in, on standard error.
+// Null: the address is "off", or none was given and the default cannot be
 // opened. `file`: the fleet's. `history_file`: for its visits; empty: they are kept in memory.
 Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const PageArguments& arguments, const std::string& file,
-                                                  const fleet::Fleet& fleet, const http::Security& security,
+                                                  const fleet::Fleet& fleet, const http::Protection& protection,
                                                   double time_scale = 1, const std::string& history_file = {});
 
 // Lets the dashboard edit the zones of `file`, if the arguments ask for it. Null: it stays read-only. `page` may be null.

@@ -354,6 +354,9 @@ void print_status(const StatusJson& status) {
   if (const auto edited = status.value("edited_files", std::vector<std::string>()); !edited.empty())
     fmt::print("edited      {}; `tideline fleet reload` applies the changes\n",
                printable(fmt::format("{}", fmt::join(edited, ", ")), 400));
+  if (const auto networks = status.value("open_to", std::vector<std::string>()); !networks.empty())
+    fmt::print("open to     {}, without encryption or credentials\n",
+               printable(fmt::format("{}", fmt::join(networks, ", ")), 400));
   print_planned_power(status.value("power", StatusJson::array()));
   print_monthly_use(status);
   print_certificates(status);

@@ -184,6 +184,7 @@ struct UpProgress {
 };
 
 Status up(Context& context, UpArguments arguments, site::Host& host, const FleetOwner& owner, UpProgress& progress) {
+  const bool is_pinned = !owner && !arguments.page.address.empty();
   TIDELINE_CHECK_OK(apply_stored_options(host.folder().value_or(""), host.settings(), arguments.page));
   if (context.credentials && context.credentials->identity().role == trust::Role::kObserver)
     return Error{ErrorCode::kPermissionDenied, "an observer's certificate reads status only; issue one with --role caller"};
@@ -191,22 +192,26 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   use_one_heap_arena();
   // On a terminal, SIGHUP means that the terminal has been closed.
   if (!owner && ::isatty(STDIN_FILENO) == 0 && ::isatty(STDOUT_FILENO) == 0 && ::isatty(STDERR_FILENO) == 0) catch_hang_ups();
-  TIDELINE_TRY(const http::Security security, http::open_security(arguments.page.http));
+  TIDELINE_CHECK_OK(http::check_files(arguments.page.http));
   TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, host, context.interrupted));
-  setup.http_security = security;
-  // Sensors and recorders that post to the site do not know that login.
-  if (http::SecurityFiles files = arguments.page.http;
-      host.folder() && files.logins == site::path_in(*host.folder(), site::kPhoneLoginFile)) {
-    files.logins.clear();
-    TIDELINE_TRY(setup.http_security, http::open_security(files));
+  setup.http = {arguments.page.http, arguments.page.open_to};
+  if (host.folder() && !arguments.is_temporary) {
+    setup.http.trust_folder = site::path_in(*host.folder(), site::kTrustFolder);
+    // A site keeps its options while its tasks come and go.
+    if (const Status applies = check_credentials_apply({.http = {.api_keys = arguments.page.http.api_keys}}, setup.fleet);
+        !applies)
+      log(LogLevel::kWarning, applies.error().message);
+  } else {
+    TIDELINE_CHECK_OK(check_credentials_apply(arguments.page, setup.fleet));
   }
   // First, so that a second coordinator of the same fleet ends here.
   TIDELINE_TRY(const auto listener, LocalListener::open(socket_of(arguments), {.line_bytes_max = limits::kControlLineBytesMax,
                                                                                .callers_max = limits::kControlCallersMax}));
   TIDELINE_TRY(const auto page,
-               open_page(context, arguments.page, arguments.file, setup.fleet, security, 1,
+               open_page(context, arguments.page, arguments.file, setup.fleet, setup.http, 1,
                          arguments.history_file.empty() ? setup.state_file + ".visits" : arguments.history_file));
   if (page) setup.watcher = page->watcher();
+  if (page) setup.dashboard = {to_string(page->address()), is_pinned};
   site::Reception reception(host, setup.fleet.cluster_file);
   const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(const auto coordinator,
@@ -311,12 +316,14 @@ Status keep_up(Context& context, UpArguments arguments, const FleetOwner& owner 
   const auto own_credentials = context.credentials;
   std::optional<site::StartOptions> fallback;  // of the run that this one replaces
   UpProgress progress;
+  arguments.page.open_to = context.open_to;
   while (true) {
     context.credentials = own_credentials;
     TIDELINE_TRY(const auto host, open_host(context, arguments.file));
     host->keep_node_in_folder();
     if (arguments.is_temporary) host->ignore_running_node();
     progress.has_started = progress.restarts = false;
+    const bool has_phone_login = host->folder() && site::has(*host->folder(), site::kPhoneLoginFile);
     Status ended = up(context, arguments, *host, owner, progress);
     if (!ended && fallback && host->folder() && !progress.has_started && !context.interrupted.cancelled()) {
       log(LogLevel::kWarning, "the site returns to its previous device and dashboard, because the new ones fail: " +
@@ -326,7 +333,7 @@ Status keep_up(Context& context, UpArguments arguments, const FleetOwner& owner 
       continue;
     }
     if (!progress.restarts) return ended;
-    fallback = {.dashboard = host->settings().dashboard};
+    fallback = {.dashboard = host->settings().dashboard, .has_phone_login = has_phone_login};
     if (const Node* const node = host->own_node()) fallback->device = node->device;
     // `watch` has stored its options, so the later ones replace them.
     if (owner) arguments.page = {.address = arguments.page.address == "off" ? "off" : "", .edits_by_default = true};

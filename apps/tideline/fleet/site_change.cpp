@@ -64,6 +64,12 @@ Result<std::vector<std::string>> commit_to_running_site(const Context& context, 
   return notes;
 }
 
+Result<std::string> ask_site_status(const Context& context, const std::string& folder) {
+  const auto line = ask_local(site::path_in(folder, site::kFleetFile) + ".sock", fleet::write_control({}),
+                              limits::kControlAnswerBytesMax, deadline_in(limits::kTransferTimeout), context.interrupted);
+  return line ? fleet::parse_answer(*line) : line;
+}
+
 }  // namespace
 
 WaitNote::WaitNote(const Context& context, std::string text) {
@@ -105,10 +111,15 @@ Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, co
   return with_context(cause, "the change is checked and saved, but the site has not confirmed that it runs it");
 }
 
+Result<std::optional<fleet::DashboardView>> running_dashboard(const Context& context, const std::string& folder) {
+  TIDELINE_TRY(const std::string reply, ask_site_status(context, folder));
+  const nlohmann::json dashboard = nlohmann::json::parse(reply).value("dashboard", nlohmann::json());
+  if (!dashboard.is_object()) return std::optional<fleet::DashboardView>();
+  return std::optional(fleet::DashboardView{dashboard.value("address", ""), dashboard.value("pinned", false)});
+}
+
 Status check_coordinator_version(const Context& context, const std::string& folder) {
-  const auto line = ask_local(site::path_in(folder, site::kFleetFile) + ".sock", fleet::write_control({}),
-                              limits::kControlAnswerBytesMax, deadline_in(limits::kTransferTimeout), context.interrupted);
-  const auto reply = line ? fleet::parse_answer(*line) : line;
+  const auto reply = ask_site_status(context, folder);
   return !reply && reply.error().reason == ErrorReason::kOtherVersion ? reply.error() : Status();
 }
 

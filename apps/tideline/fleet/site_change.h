@@ -2,9 +2,11 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "command.h"
+#include "control/coordinator/fleet_view.h"
 #include "control/site/folder_edit.h"
 #include "control/watch/edit_check.h"
 #include "core/platform/thread_pool.h"
@@ -31,6 +33,9 @@ Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, co
 // Removes the task from the fleet file of a site. False, without a change, if it has no entry of its own there.
 Result<bool> remove_site_task(const Context& context, const std::string& folder, const std::string& task,
                               const std::string& socket);
+
+// Of the site that runs in the folder. Nothing: it has no dashboard. kDisconnected if none runs.
+Result<std::optional<fleet::DashboardView>> running_dashboard(const Context& context, const std::string& folder);
 
 // An error only if the running site speaks another protocol.
 Status check_coordinator_version(const Context& context, const std::string& folder);

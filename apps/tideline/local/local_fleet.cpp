@@ -24,6 +24,7 @@
 #include "options/http_options.h"
 #include "options/log_option.h"
 #include "options/model_options.h"
+#include "options/trust_option.h"
 #include "research/sim/fleet/simulate_run.h"
 #include "trial_nodes.h"
 #include "trial_report.h"
@@ -99,9 +100,14 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   TIDELINE_TRY(settings.overdrive, overdrive_of(arguments.overdrive));
   TIDELINE_TRY(fleet::Fleet parsed, fleet::load_fleet(arguments.file));
   const auto listens = [](const fleet::FleetTask& task) { return task.frames.listens(); };
-  if (arguments.page.address == "off" && std::ranges::none_of(parsed.tasks, listens))
-    TIDELINE_CHECK_OK(refuse_http_options(arguments.page.http, "the dashboard or a task with `frames: {listen: ...}`"));
-  TIDELINE_TRY(const http::Security security, http::open_security(arguments.page.http));
+  TIDELINE_CHECK_OK(http::check_files(arguments.page.http));
+  TIDELINE_CHECK_OK(check_credentials_apply(arguments.page, parsed));
+  if (arguments.page.address == "off" && std::ranges::none_of(parsed.tasks, listens)) {
+    constexpr std::string_view kListener = "the dashboard or a task with `frames: {listen: ...}`";
+    TIDELINE_CHECK_OK(refuse_http_options(arguments.page.http, kListener));
+    if (!context.open_to.empty()) return Error{ErrorCode::kInvalidArgument, fmt::format("--open-to needs {}", kListener)};
+  }
+  const http::Protection protection{arguments.page.http, context.open_to};
   state_local_workers(parsed.cluster);
   TIDELINE_CHECK_OK(fleet::check_trial(parsed, settings));
   TIDELINE_TRY(const fleet::LoadedFleet loaded, load_fleet_to_run(caller_of(context), std::move(parsed), fleet::Profiling::kLocal,
@@ -111,7 +117,7 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
   TIDELINE_TRY(const fleet::FleetPlan plan, fleet::plan_fleet(fleet, loaded.profiles, options));
   TIDELINE_TRY(const TempFolder scratch, TempFolder::make("tideline-fleet"));
   TIDELINE_TRY(const LocalOptions nodes, trial_node_options(context, fleet, plan, arguments.nodes, scratch.path()));
-  TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, fleet, security, arguments.time_scale));
+  TIDELINE_TRY(const auto page, open_page(context, arguments.page, arguments.file, fleet, protection, arguments.time_scale));
   TIDELINE_TRY(const auto local, LocalCluster::start(fleet.cluster, nodes, context.interrupted));
   const auto transport = make_tcp_transport({});
   // Events that a sink has not taken wait for the next trial. A site's spools are beside its state file.
@@ -125,7 +131,7 @@ Status run_local_fleet(Context& context, const LocalFleetArguments& arguments) {
                                 .watcher = page ? page->watcher() : nullptr};
   const fleet::Trial trial{.plan = plan, .settings = settings};
   setup.fleet.cluster = local->cluster();
-  setup.http_security = security;
+  setup.http = protection;
   std::vector<fleet::LoneRequest> alone;
   if (arguments.simulate) {
     TIDELINE_TRY(alone, fleet::calibrate_trial(setup, trial, *transport, StepBar(context).control()));
@@ -177,6 +183,7 @@ void add_local_fleet_command(CLI::App& local, Context& context) {
       ->capture_default_str();
   command->add_option("--logs", arguments->nodes.logs, "Folder for the nodes' logs (default: a temporary one)")->type_name("DIR");
   add_page_option(*command, arguments->page);
+  add_open_to_option(*command, context);
   add_report_option(*command, arguments->report, "deadlines met per task, predicted and measured latency, resource usage");
   command->add_option("--cameras", arguments->nodes.cameras, "Camera file for every local node, as in `tideline node --cameras`")
       ->type_name("FILE");

@@ -5,8 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/log.h"
-
 namespace tideline::app {
 namespace {
 
@@ -18,9 +16,11 @@ struct HttpFlag {
 
 constexpr std::array kHttpFlags{
     HttpFlag{"--api-key-file", &http::SecurityFiles::api_keys,
-             "HTTP endpoints require one of the keys in this file, one per line"},
-    HttpFlag{"--login-file", &http::SecurityFiles::logins, "HTTP endpoints require a login from this file (htpasswd -B)"},
-    HttpFlag{"--https-certificate", &http::SecurityFiles::certificate, "Serve HTTPS with this certificate chain (PEM)"},
+             "Require one of the keys in this file, one per line, instead of a generated one. They open no dashboard"},
+    HttpFlag{"--login-file", &http::SecurityFiles::logins,
+             "Require a login from this file (htpasswd -B). It posts no pictures or readings"},
+    HttpFlag{"--https-certificate", &http::SecurityFiles::certificate,
+             "Serve HTTPS with this certificate chain (PEM; default beyond loopback: a generated one)"},
     HttpFlag{"--https-key", &http::SecurityFiles::key, "Private key of --https-certificate (PEM)"}};
 
 }  // namespace
@@ -40,10 +40,6 @@ Status refuse_http_options(const http::SecurityFiles& files, std::string_view ne
   for (const HttpFlag& flag : kHttpFlags)
     if (!(files.*flag.path).empty()) return Error{ErrorCode::kInvalidArgument, fmt::format("{} needs {}", flag.name, needs)};
   return {};
-}
-
-void warn_if_exposed(std::string_view what, const Address& address, const http::Security& security) {
-  if (const auto warning = security.exposure(what, address)) log(LogLevel::kWarning, *warning);
 }
 
 }  // namespace tideline::app

@@ -24,7 +24,7 @@ Result<std::unique_ptr<http::Server>> serve_metrics(const Context& context, cons
   }
   const auto address = parse_address(arguments.address);
   if (!address) return with_context(address.error(), "--metrics");
-  TIDELINE_TRY(http::Security security, http::open_security(arguments.http));
+  TIDELINE_TRY(http::Security security, http::protect({arguments.http, context.open_to}, {http::Purpose::kMetrics, *address}));
   // A kubelet has no key.
   security.is_public = [](std::string_view path) { return path == "/healthz"; };
   const auto handler = [collect = std::move(collect), credentials = context.credentials](const http::Request& request) {
@@ -46,8 +46,9 @@ Result<std::unique_ptr<http::Server>> serve_metrics(const Context& context, cons
   constexpr std::uint64_t kBodyBytesMax = 1024;
   auto server = http::Server::open({.listen = *address, .body_bytes_max = kBodyBytesMax, .security = security}, handler);
   if (!server) return with_context(server.error(), "--metrics");
-  warn_if_exposed("the metrics endpoint", (*server)->address(), security);
+  TIDELINE_TRY(const std::string client, http::prepare_client(security, (*server)->address(), "/metrics"));
   log(LogLevel::kInfo, fmt::format("metrics at {}/metrics", security.url((*server)->address())));
+  if (!client.empty()) log(LogLevel::kInfo, client);
   return server;
 }
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "command.h"
-#include "net/http/security.h"
+#include "net/http/protection.h"
 #include "net/http/server.h"
 #include "net/metrics/exposition.h"
 

@@ -5,6 +5,7 @@
 #include <map>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "control/site/folder_edit.h"
 #include "control/site/owner.h"
@@ -35,6 +36,10 @@ bool apply_stored_option(const std::string& flag, const std::string& value, cons
   } else if (flag == "dashboard-edit") {
     page.edits_by_default = value == "true";
     return value == "true" || value == "false";
+  } else if (flag == "open-to") {
+    auto networks = parse_networks(split(value, ','));
+    if (networks && page.open_to.empty()) page.open_to = *networks;
+    return networks.has_value();
   } else if (flag == "history-bytes") {
     if (is_on && !page.history_bytes) page.history_bytes = value;
   } else {
@@ -78,6 +83,7 @@ site::Texts options_to_store(PageArguments page) {
                       {"dashboard-url", page.url},
                       {"dashboard-embed", page.embedders},
                       {"dashboard-edit", page.edits ? "true" : ""},
+                      {"open-to", fmt::format("{}", fmt::join(to_strings(page.open_to), ","))},
                       {"history-bytes", page.history_bytes.value_or("")},
                       {"history-days", page.history_days ? std::to_string(*page.history_days) : ""}};
   std::error_code ignored;

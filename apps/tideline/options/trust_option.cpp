@@ -15,6 +15,10 @@ void add_trust_option(CLI::App& command, Context& context) {
           },
           "Use mutual TLS, with the certificate, key and authority in this folder (docs/operate/security.md)")
       ->type_name("FOLDER");
+  add_open_to_option(command, context);
+}
+
+void add_open_to_option(CLI::App& command, Context& context) {
   command
       .add_option_function<std::vector<std::string>>(
           "--open-to",

@@ -10,6 +10,8 @@ namespace tideline::app {
 
 // The command then uses make_node_transport(context.credentials).
 void add_trust_option(CLI::App& command, Context& context);
+// Only --open-to, for a command that has HTTP listeners and starts its own nodes.
+void add_open_to_option(CLI::App& command, Context& context);
 
 // Runs a command with context.credentials opened from context.trust_folder, if that is set.
 Status with_trust(Context& context, const std::function<Status()>& body);

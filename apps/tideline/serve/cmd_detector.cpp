@@ -87,13 +87,9 @@ Status run_detector(const DetectorArguments& arguments, Context& context) {
   if (context.quiet) set_default_log_level(LogLevel::kError);
   TIDELINE_TRY(frigate::ServiceOptions options, detector_options(arguments, context));
   TIDELINE_TRY(const auto service, frigate::Service::open(std::move(options), context.interrupted));
-  TIDELINE_TRY(const auto server, frigate::ReplyServer::open(arguments.listen, service->frame_bytes_max()));
+  TIDELINE_TRY(const auto server, frigate::ReplyServer::open(arguments.listen, service->frame_bytes_max(), context.open_to));
   TIDELINE_TRY(const auto metrics_endpoint,
                serve_metrics(context, arguments.metrics, [&](metrics::Exposition& out) { service->add_metrics(out); }));
-  if (server->is_exposed())
-    log(LogLevel::kWarning,
-        fmt::format("Frigate's protocol has no authentication or encryption: anyone who can reach {} can run {}models",
-                    server->endpoint(), arguments.allows_uploads ? "and upload " : ""));
   fmt::print("listening on {}\n", server->endpoint());
   std::fflush(stdout);
   return server->serve([&](const frigate::ReplyServer::Message& message) { return service->handle(message); },
@@ -116,7 +112,7 @@ void add_detector_command(CLI::App& app, Context& context) {
   command->add_flag("--allow-uploads", arguments->allows_uploads, "Let clients upload models that the folder lacks");
   command->add_option("--upload-bytes", arguments->upload_bytes, "Maximum size of an uploaded model (default: 256MB)");
   command->add_option("--models-bytes", arguments->models_bytes, "Maximum size of the folder after an upload (default: 2GB)");
-  command->add_option("--listen", arguments->listen, "tcp://HOST:PORT or ipc://PATH. The protocol has no authentication")
+  command->add_option("--listen", arguments->listen, "tcp://HOST:PORT or ipc://PATH. Beyond loopback it needs --open-to")
       ->capture_default_str();
   command
       ->add_option("--cluster", arguments->task.cluster,

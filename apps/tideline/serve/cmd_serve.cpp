@@ -105,12 +105,14 @@ Result<serve::Repository> served_models(const ServeArguments& arguments, const s
 
 Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& options, const Context& context) {
   TIDELINE_TRY(const Address listen, parse_address(arguments.listen));
-  TIDELINE_TRY(http::Security security, http::open_security(arguments.http));
-  security.is_public = serve::InferenceService::is_public;
-  serve::KnownHosts hosts{.own_name = listen.host, .security = security};
+  serve::KnownHosts hosts{.own_name = listen.host};
   if (!arguments.public_url.empty()) {
     TIDELINE_TRY(hosts.proxy, http::parse_public_url(arguments.public_url, "--public-url"));
   }
+  TIDELINE_TRY(http::Security security,
+               http::protect({arguments.http, context.open_to}, {http::Purpose::kInference, listen, hosts.proxy.host}));
+  security.is_public = serve::InferenceService::is_public;
+  hosts.security = security;
   const auto drain = std::chrono::ceil<std::chrono::milliseconds>(std::min<Millis>(options.task.timeout, kServeDrainMax));
   const std::string& given = arguments.model.empty() ? arguments.models : arguments.model;
   std::string path = given;
@@ -130,10 +132,12 @@ Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& 
                                    // An event is published also if its client has gone.
                                    .watches_clients = options.publisher == nullptr || options.publisher->sinks().empty()},
                                   [&service](const http::Request& request) { return service.handle(request); }));
-  warn_if_exposed("the inference server", server->address(), security);
+  TIDELINE_TRY(const std::string client, http::prepare_client(security, server->address(), "/v2/models"));
+  TIDELINE_CHECK_OK(http::prepare_client(security, server->address(), "/metrics"));
   if (Status loaded = service.reconcile(repository, {.cancel = context.interrupted}); !loaded && !context.interrupted.cancelled())
     return loaded;
-  if (!context.interrupted.cancelled()) fmt::print("serving at {}\n", security.url(server->address()));
+  if (!context.interrupted.cancelled())
+    fmt::print("serving at {}\n{}{}", security.url(server->address()), client, client.empty() ? "" : "\n");
   std::fflush(stdout);
   while (!context.interrupted.wait_for(std::chrono::seconds(1))) {
     if (auto present = served_models(arguments, given, path)) repository = std::move(*present);
@@ -228,7 +232,7 @@ void add_serve_command(CLI::App& app, Context& context) {
       "  tideline serve resnet50.onnx\n"
       "  tideline serve det.onnx --input photo.jpg --cluster cluster.yaml --cuts Conv_44\n"
       "  tideline serve det.onnx --input photo.jpg --cluster cluster.yaml --source gateway-2 --deadline 1s\n"
-      "  tideline serve --models models --cluster cluster.yaml --listen 192.0.2.10:8000 --api-key-file keys\n"
+      "  tideline serve --models models --cluster cluster.yaml --listen 192.0.2.10:8000\n"
       "SIGTERM or Ctrl-C drains: accepted requests finish within --timeout, new connections are refused.");
   on_run(*command, context, [arguments, &context] { return run_serve(*arguments, context); });
 }

@@ -38,7 +38,7 @@
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "net/authority/folder.h"
-#include "net/http/security.h"
+#include "net/http/protection.h"
 #include "options/device_option.h"
 #include "options/log_option.h"
 #include "options/model_options.h"
@@ -312,7 +312,7 @@ Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const 
     site.node_note = sourced.note;
   }
   if (arguments.device != "cpu") site.device = arguments.device;
-  TIDELINE_CHECK_OK(http::open_security(arguments.page.http));
+  TIDELINE_CHECK_OK(http::check_files(arguments.page.http));
   if (const std::string& address = arguments.page.address; !address.empty() && address != "off" && !arguments.site.empty())
     if (const auto parsed = parse_address(address); !parsed) return with_context(parsed.error(), "--dashboard");
   return site;
@@ -431,18 +431,43 @@ Status try_dashboard(const Context& context, const site::FolderEdit& edit, PageA
   const bool is_running = site::is_running(edit.folder());
   if (is_running) options = {};
   TIDELINE_CHECK_OK(apply_stored_options(edit.folder(), staged.settings, options));
-  const auto before = parse_address(watch::value_of(stored.dashboard, "dashboard"));
-  // The site has that port itself.
-  if (auto address = parse_address(options.address);
-      is_running && address && address->port == (before ? before->port : page::kDefaultPort)) {
-    options.final_port = std::exchange(address->port, 0);
-    options.address = to_string(*address);
+  if (auto address = parse_address(options.address); is_running && address) {
+    TIDELINE_TRY(const auto running, running_dashboard(context, edit.folder()));
+    // The site has that port itself.
+    if (const auto own = parse_address(running ? running->address : ""); own && own->port == address->port)
+      options.address = to_string(Address{.host = address->host, .port = 0});
   }
   options.http.logins = edit.staged(options.http.logins);
-  TIDELINE_TRY(const http::Security security, http::open_security(options.http));
+  TIDELINE_CHECK_OK(http::check_files(options.http));
+  // A change that is refused leaves no key behind.
+  TIDELINE_TRY(const TempFolder trust, TempFolder::make("tideline-dashboard"));
   const Context silent{.quiet = true, .interrupted = context.interrupted};
-  TIDELINE_CHECK_OK(open_page(silent, options, site::path_in(edit.folder(), site::kFleetFile), staged.fleet, security));
+  TIDELINE_CHECK_OK(open_page(silent, options, site::path_in(edit.folder(), site::kFleetFile), staged.fleet,
+                              {.files = options.http, .trust_folder = trust.path()}));
   return {};
+}
+
+// The port that --phone opens unless the site has stored one: a running site keeps its own.
+Result<std::uint16_t> phone_port(const Context& context, const std::string& folder) {
+  if (!site::is_running(folder)) return page::kDefaultPort;
+  TIDELINE_TRY(const auto running, running_dashboard(context, folder));
+  if (!running || running->is_pinned)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("--phone: the running site {}; start it again without --dashboard",
+                             running ? "has the dashboard's address from its command line" : "has no dashboard")};
+  TIDELINE_TRY(const Address address, parse_address(running->address));
+  return address.port;
+}
+
+// A running site starts again for --phone, and returns to its previous options if another program has the port on one interface.
+Status confirm_dashboard(const Context& context, const std::string& folder, const site::Texts& wanted) {
+  TIDELINE_TRY(const auto restarted, begin_site_edit(context, folder));
+  TIDELINE_TRY(const site::Settings settings, site::read_settings(folder));
+  if (watch::value_of(settings.dashboard, "dashboard") == watch::value_of(wanted, "dashboard")) return {};
+  return Error{ErrorCode::kOverloaded,
+               fmt::format("--phone: the site cannot listen at {}, and keeps its dashboard as it was; choose another port with "
+                           "--dashboard 0.0.0.0:PORT",
+                           printable(watch::value_of(wanted, "dashboard"), 400))};
 }
 
 // A running site checks an edit on the node that it has, so a new device is tried on a temporary one.
@@ -595,6 +620,9 @@ Status change_site(Context& context, WatchArguments arguments) {
   site.named_tasks = std::move(named_tasks);
   site.unset = arguments.unset;
   site.pauses = arguments.pauses;
+  if (site.phone) {
+    TIDELINE_TRY(site.phone->port, phone_port(context, folder));
+  }
   site.device = arguments.device;
   site.dashboard = options_to_store(arguments.page);
   // The history remembers its last limits, so it has to be given the defaults.
@@ -622,7 +650,12 @@ Status change_site(Context& context, WatchArguments arguments) {
   if (edit->has_changes()) {
     TIDELINE_CHECK_OK(try_dashboard(context, *edit, arguments.page));
     TIDELINE_CHECK_OK(try_node(context, *edit, stored));
+    TIDELINE_TRY(const watch::StoredSite staged, watch::StoredSite::open(*edit));
     TIDELINE_TRY(is_taken, commit_change(context, arguments, *edit, stored.fleet, edited.tasks));
+    if (is_taken && arguments.opens_to_phone) {
+      edit.reset();
+      TIDELINE_CHECK_OK(confirm_dashboard(context, folder, staged.settings.dashboard));
+    }
   } else if (site::is_running(folder)) {
     TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
     // It is repeated to see the address again.
@@ -778,8 +811,9 @@ void add_watch_command(CLI::App& app, Context& context) {
       ->type_name("DIR")
       ->excludes("--site");
   add_device_option(command, arguments->device)->excludes("--cluster");
-  command.add_flag("--phone", arguments->opens_to_phone,
-                   "Open the site's dashboard to the local network, with a login that it prints. --unset phone closes it");
+  command.add_flag(
+      "--phone", arguments->opens_to_phone,
+      "Open the site's dashboard to the local network, with HTTPS and a login that it prints. --unset phone closes it");
   add_page_option(command, arguments->page);
   add_seconds_option(command, "--profile-time", arguments->plan.profile_seconds, 3600,
                      "Approximate time of the background profiling");
@@ -798,6 +832,7 @@ void add_watch_command(CLI::App& app, Context& context) {
     if (const std::string why = site::access_problem(site::path_in(arguments->site, site::kSettingsFile));
         !arguments->site.empty() && !why.empty())
       CLI::refuse("--site", why);
+    arguments->page.open_to = context.open_to;
     arguments->has_rate = command.get_option("--rate")->count() > 0;
     if (arguments->accept.empty() && std::ranges::none_of(arguments->unset, unsets_accept)) return run_watch(context, *arguments);
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||

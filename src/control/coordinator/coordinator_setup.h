@@ -12,6 +12,7 @@
 
 #include "control/coordinator/fleet_groups.h"
 #include "control/coordinator/fleet_term.h"
+#include "control/coordinator/fleet_view.h"
 #include "control/coordinator/node_watch.h"
 #include "control/coordinator/profile_refiner.h"
 #include "control/coordinator/site_files.h"
@@ -20,6 +21,7 @@
 #include "control/tasks/task_feeds.h"
 #include "control/tasks/task_source.h"
 #include "core/platform/clock.h"
+#include "net/http/protection.h"
 #include "net/trust/credentials.h"
 #include "planning/fleet/profiles.h"
 #include "planning/fleet/replan.h"
@@ -63,7 +65,8 @@ struct CoordinatorSetup {
   std::vector<PendingProfiles> pending_profiles = {};  // They are measured while the fleet runs.
   std::shared_ptr<const void> owner = nullptr;
   std::shared_ptr<const SiteFiles> files = nullptr;  // for `fleet status`
-  http::Security http_security = {};                 // of the recorder endpoints; a reload keeps it
+  http::Protection http = {};                        // of the endpoints for pictures and readings; a reload keeps it
+  std::optional<DashboardView> dashboard = {};       // for `fleet status`; a reload keeps it
   std::shared_ptr<StateStore> store = nullptr;       // If it is null, a FleetStore is opened at `state_file`.
   // This is set for an elected coordinator, whose disk does not outlive it. It acknowledges a node's results only when they are
   // delivered. It also starts if no task can run, and its reloads do not wait for deployments.

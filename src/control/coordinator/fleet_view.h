@@ -128,6 +128,11 @@ struct MonthlyUse {
   }
 };
 
+struct DashboardView {
+  std::string address;     // with the port that it has
+  bool is_pinned = false;  // by the command line, so that a site's stored address has no effect
+};
+
 struct FleetView {
   std::shared_ptr<const StoredFleet> stored;  // counters, as a crash would leave them
   std::vector<TaskView> tasks;                // without those that were removed
@@ -160,6 +165,8 @@ struct FleetView {
     double bytes_per_s = 0;  // 0: not known yet
   };
   std::vector<Upload> uploads = {};
+  std::optional<DashboardView> dashboard = {};
+  std::vector<std::string> open_to = {};  // the networks of --open-to
   std::size_t running() const;
   std::map<std::string, SourceAccount> accounts() const;
 };

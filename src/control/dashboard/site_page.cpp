@@ -116,13 +116,9 @@ void SitePage::tell(const std::vector<std::string>& events) {
   while (events_.size() > kEventsMax) events_.pop_front();
 }
 
-Status SitePage::allow_edits(std::weak_ptr<ZoneEditor> editor) {
-  if (!security_.authenticator && !(is_loopback(address()) && exposure_.proxy.origin.empty()))
-    return Error{ErrorCode::kInvalidArgument,
-                 "editing zones beyond loopback or through a proxy needs a login: add --login-file, or use `watch --phone`"};
+void SitePage::allow_edits(std::weak_ptr<ZoneEditor> editor) {
   const std::lock_guard lock(mutex_);
   editor_ = std::move(editor);
-  return {};
 }
 
 std::shared_ptr<void> SitePage::show(Source source) {
@@ -180,6 +176,7 @@ nlohmann::json SitePage::state_now() {
   state["answers"] = answers_->show();
   if (auto sensors = sensors_->summary(std::chrono::steady_clock::now()); !sensors.is_null())
     state["sensors"] = std::move(sensors);
+  if (!security_.open_to.empty()) state["open_to"] = to_strings(security_.open_to);
   if (!editor_.expired()) state["editable"] = true;
   if (view->site && takes_commands(*view->site)) state["commands"] = true;
   if (!history_) return state;
@@ -311,8 +308,7 @@ Response SitePage::edit(const http::Request& request, std::string_view path) {
   std::unique_lock lock(mutex_);
   auto editor = editor_.lock();
   lock.unlock();
-  if (!editor)
-    return refuse(403, "this dashboard is read-only: start it with --dashboard-edit, and beyond loopback with --login-file");
+  if (!editor) return refuse(403, "this dashboard is read-only: start it with --dashboard-edit");
   // No form of another site can send this type, even through a proxy that drops `Origin`.
   if (!request.header("content-type").starts_with("application/json")) return refuse(415, "expected application/json");
   std::future<Status> done = path == "/zones" ? editor->submit(request.body) : std::future<Status>();

@@ -61,8 +61,8 @@ class SitePage {
   void set_cluster(Cluster cluster);
   // Lines for people, as they stand in the log.
   void tell(const std::vector<std::string>& events);
-  // Zones can be edited while `editor` lives. kInvalidArgument if other machines can reach the page without a login.
-  Status allow_edits(std::weak_ptr<ZoneEditor> editor);
+  // Zones can be edited while `editor` lives.
+  void allow_edits(std::weak_ptr<ZoneEditor> editor);
 
   struct Source {
     std::function<std::shared_ptr<const fleet::FleetView>()> view;  // from any thread

@@ -4,8 +4,6 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
-#include "control/dashboard/site_page.h"
-
 namespace tideline::page {
 namespace {
 
@@ -33,11 +31,6 @@ TEST(ZoneEdit, KeepsOtherKeysAndRefusesConflicts) {
   EXPECT_EQ(zone_edited(file(kWhole), kWhole, kLeftHalf), file(kLeftHalf));
   EXPECT_THAT(zone_edited(file(kWhole), kLeftHalf, "[]"), testing::HasSubstr("changed elsewhere"));
   EXPECT_THAT(zone_edited(file(kWhole), kWhole, "[[0, 0], [1, 1], [1, 0], [0, 1]]"), testing::HasSubstr("cross"));
-}
-
-TEST(ZoneEdit, NeedsALoginBehindAProxy) {
-  EXPECT_TRUE((*SitePage::open("127.0.0.1:0", {}))->allow_edits({}));
-  EXPECT_FALSE((*SitePage::open("127.0.0.1:0", {}, *parse_exposure("https://site.example.org")))->allow_edits({}));
 }
 
 }  // namespace

@@ -64,6 +64,26 @@ Result<Address> tcp_address(std::string text) {
   return address;
 }
 
+// The networks as libzmq's filters for a listener at `address`. It lets everyone in if there is no filter.
+Result<std::vector<std::string>> accept_filters(const Address& address, std::span<const IpNetwork> networks) {
+  std::vector<std::string> filters;
+  if (is_loopback(address)) return filters;
+  const bool listens_on_ipv6 = address.host.find(':') != std::string::npos;
+  for (const IpNetwork& network : networks) {
+    const std::string text = to_string(network);
+    const bool is_ipv6 = text.find(':') != std::string::npos;
+    if (is_ipv6 == listens_on_ipv6) filters.push_back(text);
+    // Such a listener sees IPv4 peers mapped, and libzmq would count the prefix from the first of 128 bits.
+    if (listens_on_ipv6 && !is_ipv6)
+      filters.push_back(fmt::format("::ffff:{}/{}", text.substr(0, text.find('/')), network.prefix_bits));
+  }
+  if (!filters.empty()) return filters;
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("Frigate's protocol has no authentication or encryption: to listen on {}, name Frigate's {}address or "
+                           "network with --open-to",
+                           printable(to_string(address)), listens_on_ipv6 ? "" : "IPv4 ")};
+}
+
 class ZmqFrame {
  public:
   ZmqFrame() { zmq_msg_init(&message_); }
@@ -87,16 +107,17 @@ class ZmqReplyServer final : public ReplyServer {
  public:
   explicit ZmqReplyServer(Bytes frame_bytes_max) : frame_bytes_max_(frame_bytes_max) {}
 
-  Status bind(const std::string& wanted) {
+  Status bind(const std::string& wanted, std::span<const IpNetwork> open_to) {
     if (!socket_ || !wake_) return zmq_failure("create a socket");
     std::string target = wanted;
     int is_ipv6 = 0;
+    std::vector<std::string> filters;
     if (wanted.starts_with(kIpc)) {
       TIDELINE_CHECK_OK(check_socket_path(wanted.substr(kIpc.size())));
     } else {
       TIDELINE_TRY(const Address address, tcp_address(wanted));
       target = std::string(kTcp) + to_string(address);
-      is_exposed_ = !is_loopback(address);
+      TIDELINE_TRY(filters, accept_filters(address, open_to));
       is_ipv6 = address.host.find(':') != std::string::npos ? 1 : 0;
     }
     const auto set = [&](int option, auto value) { return zmq_setsockopt(socket_.get(), option, &value, sizeof(value)) == 0; };
@@ -104,6 +125,9 @@ class ZmqReplyServer final : public ReplyServer {
     if (!set(ZMQ_LINGER, 0) || !set(ZMQ_MAXMSGSIZE, static_cast<std::int64_t>(frame_bytes_max_)) ||
         !set(ZMQ_RCVHWM, kQueuedPerPeer) || !set(ZMQ_IPV6, is_ipv6) || !set(ZMQ_TCP_KEEPALIVE, 1))
       return zmq_failure("configure the socket");
+    for (const std::string& filter : filters)
+      if (zmq_setsockopt(socket_.get(), ZMQ_TCP_ACCEPT_FILTER, filter.data(), filter.size()) != 0)
+        return zmq_failure("admit only " + filter);
     if (zmq_bind(socket_.get(), target.c_str()) != 0) return zmq_failure("listen on " + printable(target));
     std::array<char, 512> bound{};
     std::size_t size = bound.size();
@@ -113,7 +137,6 @@ class ZmqReplyServer final : public ReplyServer {
   }
 
   std::string endpoint() const override { return endpoint_; }
-  bool is_exposed() const override { return is_exposed_; }
 
   Status serve(const Handler& handler, const CancelToken& stop) override {
     const auto watch = stop.watch([this] { wake(); });
@@ -196,7 +219,6 @@ class ZmqReplyServer final : public ReplyServer {
   const std::unique_ptr<void, int (*)(void*)> socket_{zmq_socket(context_.get(), ZMQ_ROUTER), zmq_close};
   const Descriptor wake_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   std::string endpoint_;
-  bool is_exposed_ = false;
   // Of the thread in serve():
   std::size_t running_ = 0;
   Bytes running_bytes_ = 0;
@@ -206,9 +228,10 @@ class ZmqReplyServer final : public ReplyServer {
 
 }  // namespace
 
-Result<std::unique_ptr<ReplyServer>> ReplyServer::open(const std::string& endpoint, Bytes frame_bytes_max) {
+Result<std::unique_ptr<ReplyServer>> ReplyServer::open(const std::string& endpoint, Bytes frame_bytes_max,
+                                                       std::span<const IpNetwork> open_to) {
   auto server = std::make_unique<ZmqReplyServer>(frame_bytes_max);
-  TIDELINE_CHECK_OK(server->bind(endpoint));
+  TIDELINE_CHECK_OK(server->bind(endpoint, open_to));
   return std::unique_ptr<ReplyServer>(std::move(server));
 }
 

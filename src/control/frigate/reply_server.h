@@ -14,6 +14,7 @@
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/base/units.h"
+#include "core/platform/networks.h"
 
 namespace tideline::frigate {
 
@@ -29,13 +30,13 @@ class ReplyServer {
 
   // `endpoint`: HOST:PORT, tcp://HOST:PORT or ipc://PATH. libzmq disconnects a peer that announces a frame above
   // `frame_bytes_max`. kOverloaded when the endpoint is in use.
-  static Result<std::unique_ptr<ReplyServer>> open(const std::string& endpoint, Bytes frame_bytes_max);
+  // The protocol has no credentials, so beyond loopback it serves only `open_to`, and is refused without.
+  static Result<std::unique_ptr<ReplyServer>> open(const std::string& endpoint, Bytes frame_bytes_max,
+                                                   std::span<const IpNetwork> open_to = {});
   virtual ~ReplyServer() = default;
 
   // As a client writes it, with the port that it has.
   virtual std::string endpoint() const = 0;
-  // Whether other hosts can connect.
-  virtual bool is_exposed() const = 0;
   // Until `stop`; then it waits for the running handlers. Call it once.
   virtual Status serve(const Handler& handler, const CancelToken& stop) = 0;
 };

@@ -15,7 +15,7 @@ inline constexpr const char* kSettingsFile = "tideline-site.yaml";
 inline constexpr const char* kFleetFile = "fleet.yaml";
 inline constexpr const char* kClusterFile = "cluster.yaml";
 inline constexpr const char* kSecretsFile = "secrets.env";
-// Written by `watch --phone`. Unlike another login file, it guards only the dashboard.
+// Written by `watch --phone`.
 inline constexpr const char* kPhoneLoginFile = "secrets/phone-login";
 inline constexpr const char* kTrustFolder = "trust";
 inline constexpr const char* kAuthorityFolder = "trust/authority";

@@ -20,6 +20,7 @@ Status restore_start_options(const std::string& folder, const StartOptions& opti
   TIDELINE_TRY(Settings settings, read_settings(folder));
   settings.dashboard = options.dashboard;
   TIDELINE_CHECK_OK(edit->write(kSettingsFile, settings_yaml(settings)));
+  if (!options.has_phone_login && has(folder, kPhoneLoginFile)) TIDELINE_CHECK_OK(edit->remove(kPhoneLoginFile));
   const std::string file = path_in(folder, kClusterFile);
   if (const auto cluster = load_cluster(file); cluster && options.device)
     if (const std::size_t node = node_index(*cluster, settings.own_node);

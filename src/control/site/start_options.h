@@ -11,6 +11,7 @@ namespace tideline::site {
 
 struct StartOptions {
   Texts dashboard = {};
+  bool has_phone_login = false;
   std::optional<std::string> device = {};  // nothing: the site starts no node
 };
 

@@ -106,8 +106,6 @@ FrameCounts PostedFrames::counts() const {
   return counts_;
 }
 
-PostedFeeds::PostedFeeds(http::Security security) : security_(std::move(security)) { security_.accepts_form_key = true; }
-
 void PostedFeeds::expect(const std::vector<ExpectedTask>& tasks) {
   std::map<std::string, std::vector<http::VisionTask>> pictures;
   std::map<std::string, std::set<std::string, std::less<>>> readings;
@@ -136,24 +134,32 @@ void PostedFeeds::close_unused(const std::vector<FleetTask>& tasks) {
   });
 }
 
-Result<PostedFeeds::Place*> PostedFeeds::listen(const FleetTask& task, std::string_view name) {
+Result<PostedFeeds::Place*> PostedFeeds::listen(const FleetTask& task, const std::string& path, std::string_view options) {
   Place& place = places_[task.frames.text];
-  if (place.server) return &place;
-  TIDELINE_TRY(const Address address, parse_address(task.frames.text));
-  const auto handle = [tasks = place.tasks, readings = place.readings](const http::Request& request) {
-    return PostedReadings::is_for_readings(request) ? readings->handle(request) : tasks->handle(request);
-  };
-  TIDELINE_TRY(
-      place.server,
-      http::Server::open({.listen = address, .error_reply = http::DeepStack::error_reply, .security = security_}, handle));
-  if (const auto warning = security_.exposure(name, address)) log(LogLevel::kWarning, *warning);
+  if (!place.server) {
+    TIDELINE_TRY(const Address address, parse_address(task.frames.text));
+    place.security = {.gate = {.exempt = http::Exempt::kNobody}, .side_gate = {.exempt = http::Exempt::kNobody}};
+    if (protection_) {
+      TIDELINE_TRY(place.security, http::protect(*protection_, {http::Purpose::kPictures, address}));
+    }
+    place.security.is_side_path = PostedReadings::is_for_readings;
+    place.security.accepts_form_key = true;
+    const auto handle = [tasks = place.tasks, readings = place.readings](const http::Request& request) {
+      return PostedReadings::is_for_readings(request.path) ? readings->handle(request) : tasks->handle(request);
+    };
+    TIDELINE_TRY(
+        place.server,
+        http::Server::open({.listen = address, .error_reply = http::DeepStack::error_reply, .security = place.security}, handle));
+  }
+  TIDELINE_TRY(const std::string line, http::prepare_client(place.security, place.server->address(), path, options));
+  if (!line.empty() && place.announced.insert(path).second) log(LogLevel::kInfo, fmt::format("task {}: {}", task.name, line));
   return &place;
 }
 
 Result<std::shared_ptr<StoredFeed>> PostedFeeds::readings_of(const FleetTask& task, const LoadedModel& loaded,
                                                              const ReadingFeedOptions& options) {
   TIDELINE_TRY(const series::ReadingSource source, fit_source(task.frames.readings, input_template(loaded), options));
-  TIDELINE_TRY(Place* const place, listen(task, "the endpoint for readings"));
+  TIDELINE_TRY(Place* const place, listen(task, "/v1/readings/" + task.name, "--data-binary @readings.json"));
   const auto feed = std::make_shared<WatchedFeed>(
       source, input_template(loaded), options, fmt::format("nothing is posted to {}/v1/readings/{}", source.target, task.name));
   place->readings->add(task.name, feed);
@@ -172,7 +178,7 @@ Result<std::shared_ptr<FrameFeed>> PostedFeeds::feed_of(const FleetTask& task, c
   if (!inputs.references.empty())
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("task '{}' receives images over HTTP, which --verify cannot replay: omit it", task.name)};
-  const auto listening = listen(task, "the recorder endpoint");
+  const auto listening = listen(task, "/v1/vision/custom/" + task.name, "-F image=@photo.jpg");
   if (!listening) return with_context(listening.error(), fmt::format("task '{}'", task.name));
   Place& place = **listening;
   const auto frames = std::make_shared<PostedFrames>(task.name, *inputs.loaded);

@@ -12,6 +12,8 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,6 +21,7 @@
 #include "control/tasks/task_source.h"
 #include "core/base/result.h"
 #include "net/http/deepstack.h"
+#include "net/http/protection.h"
 #include "net/http/server.h"
 #include "planning/fleet/fleet.h"
 #include "runtime/pipeline/frame_feed.h"
@@ -73,7 +76,8 @@ struct ExpectedTask {
 
 class PostedFeeds {
  public:
-  explicit PostedFeeds(http::Security security);
+  // Without `protection` the addresses are only tried: nobody is admitted, and no key is generated.
+  explicit PostedFeeds(std::optional<http::Protection> protection) : protection_(std::move(protection)) {}
   // Call it before the first feed opens an address. Requests for these tasks get 503 while they have no feed, and their order
   // decides who serves the routes without a name. It replaces the previous list, and keeps no pointer.
   void expect(const std::vector<ExpectedTask>& tasks);
@@ -90,12 +94,14 @@ class PostedFeeds {
   struct Place {
     std::shared_ptr<http::DeepStack> tasks = std::make_shared<http::DeepStack>();
     std::shared_ptr<PostedReadings> readings = std::make_shared<PostedReadings>();
+    http::Security security;
+    std::set<std::string> announced;  // paths whose client line has been logged
     std::unique_ptr<http::Server> server;
   };
-  // The task's address, with its server running. `name`: of the endpoint, for a warning.
-  Result<Place*> listen(const FleetTask& task, std::string_view name);
+  // The task's address, with its server running. `path` and `options` are for the client line.
+  Result<Place*> listen(const FleetTask& task, const std::string& path, std::string_view options = {});
 
-  http::Security security_;
+  const std::optional<http::Protection> protection_;
   std::map<std::string, Place> places_;  // by address
 };
 

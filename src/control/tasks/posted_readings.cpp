@@ -27,7 +27,7 @@ http::Response retry_later(std::string_view why) {
 
 }  // namespace
 
-bool PostedReadings::is_for_readings(const http::Request& request) { return request.path.starts_with(kReadingsPath); }
+bool PostedReadings::is_for_readings(std::string_view path) { return path.starts_with(kReadingsPath); }
 
 void PostedReadings::add(std::string task, std::weak_ptr<ReadingFeed> feed) {
   const std::lock_guard lock(mutex_);

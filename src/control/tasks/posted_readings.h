@@ -17,7 +17,7 @@ namespace tideline::fleet {
 
 class PostedReadings {
  public:
-  static bool is_for_readings(const http::Request& request);
+  static bool is_for_readings(std::string_view path);
 
   // The task is there as long as somebody keeps its feed. Of several feeds of one name, the open one gets the readings.
   void add(std::string task, std::weak_ptr<ReadingFeed> feed);

@@ -1,7 +1,7 @@
 // TaskFeeds: the feeds of a fleet's tasks. Tasks that name the same camera, or the same command, share one connection to it, and
 // each has all of its frames. Not thread-safe; its feeds are, and may outlive it.
 //
-//   TaskFeeds feeds(fleet.tasks, {}, fleet.folder, "fleet.yaml.state.inputs");
+//   TaskFeeds feeds(fleet.tasks, protection, fleet.folder, "fleet.yaml.state.inputs");
 //   TIDELINE_TRY(const auto feed, feeds.feed_of(task, inputs));
 #pragma once
 
@@ -36,10 +36,11 @@ Status check_model_takes_frames(const FleetTask& task, const LoadedModel& loaded
 class TaskFeeds {
  public:
   // `tasks`: those that are known already, so that a camera is opened once for the one that wants most frames.
-  // `security`: of the tasks that listen for images.
+  // `protection`: as for PostedFeeds.
   // `folder`: of the fleet file, for commands. `spools`: as for KeptFeeds.
-  TaskFeeds(const std::vector<FleetTask>& tasks, http::Security security, std::string folder, std::string spools)
-      : folder_(std::move(folder)), posted_(std::move(security)), kept_(std::move(spools)) {
+  TaskFeeds(const std::vector<FleetTask>& tasks, std::optional<http::Protection> protection, std::string folder,
+            std::string spools)
+      : folder_(std::move(folder)), posted_(std::move(protection)), kept_(std::move(spools)) {
     set_tasks(tasks);
   }
   // The tasks after an edit. Feeds that exist keep their connections.

@@ -31,7 +31,7 @@ Status check_sources(const fleet::LoadedFleet& loaded, const fleet::Fleet& befor
   const fleet::Fleet& fleet = loaded.fleet;
   TIDELINE_TRY(const fleet::HeldModels models,
                fleet::hold_models(fleet, loaded.models, loaded.groups, nullptr, {.opens_stdin = false}, control));
-  fleet::TaskFeeds feeds(fleet.tasks, {}, fleet.folder, "");
+  fleet::TaskFeeds feeds(fleet.tasks, std::nullopt, fleet.folder, "");
   // The check listens at new addresses for a moment.
   std::vector<fleet::ExpectedTask> expected;
   expected.reserve(fleet.tasks.size());

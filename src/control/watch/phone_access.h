@@ -11,7 +11,7 @@
 namespace tideline::watch {
 
 struct PhoneAccess {
-  std::uint16_t port = 0;      // unless the dashboard has one
+  std::uint16_t port = 0;      // of the running dashboard, or the default; used unless the site has stored one
   bool keeps_address = false;  // it is given in the same command
 };
 
@@ -19,7 +19,7 @@ struct PhoneAccess {
 Status open_to_phone(site::FolderEdit& edit, const PhoneAccess& access, site::Texts& dashboard, std::vector<std::string>& notes);
 // Returns to loopback, and deletes a generated login. Returns whether the dashboard was open.
 Result<bool> close_to_phone(site::FolderEdit& edit, site::Texts& dashboard);
-// For every change of such a site: refuses one that leaves it open without a login, and makes --unset dashboard-edit take effect.
-Status guard_phone_access(const site::FolderEdit& edit, site::Texts& dashboard);
+// --unset dashboard-edit. Returns whether it was set.
+bool unset_dashboard_edit(const site::FolderEdit& edit, site::Texts& dashboard);
 
 }  // namespace tideline::watch

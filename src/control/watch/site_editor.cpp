@@ -87,7 +87,6 @@ class SiteEditor {
       settings_.dashboard[flag] = value;
     }
     if (site_.phone) TIDELINE_CHECK_OK(open_to_phone(edit_, *site_.phone, settings_.dashboard, imported_.notes));
-    TIDELINE_CHECK_OK(guard_phone_access(edit_, settings_.dashboard));
     if (site_.reports_changes) {
       settings_.version = site::Settings().version;
       settings_.reports_changes = settings_.records_all_visits = true;
@@ -304,6 +303,8 @@ class SiteEditor {
       was_set = std::exchange(settings_.reports_changes, false);
     } else if (flag == "phone") {
       TIDELINE_TRY(was_set, close_to_phone(edit_, settings_.dashboard));
+    } else if (flag == "dashboard-edit") {
+      was_set = unset_dashboard_edit(edit_, settings_.dashboard);
     } else if (flag == "device") {
       was_set = has_new_device_;
     } else if (can_unset(flag)) {

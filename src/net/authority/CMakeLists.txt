@@ -1,5 +1,5 @@
 tideline_library(authority ONCE
   SOURCES authority.cpp caller_watch.cpp folder.cpp issuer.cpp join.cpp ledger.cpp own_authority.cpp protocol.cpp
-          renewal.cpp renewer.cpp signing.cpp token.cpp
+          https_certificate.cpp renewal.cpp renewer.cpp signing.cpp token.cpp
   DEPENDS tideline_base tideline_platform tideline_transport tideline_trust
   PRIVATE tideline_sqlite fmt::fmt nlohmann_json::nlohmann_json)

@@ -169,6 +169,25 @@ Result<trust::Certificate> sign_certificate(const Root& root, const Subject& sub
   return certificate;
 }
 
+Result<trust::Certificate> sign_https_certificate(const Root& root, std::span<const std::string> hosts, EVP_PKEY& key,
+                                                  const Validity& validity) {
+  TIDELINE_TRY(trust::Certificate certificate, blank_certificate(key, validity));
+  X509& made = *certificate;
+  X509& issuer = *root.certificate;
+  if (!add_name_part(made, NID_commonName, "Tideline HTTPS") ||
+      X509_set_issuer_name(&made, X509_get_subject_name(&issuer)) != 1 ||
+      !add_extension(made, issuer, NID_basic_constraints, "critical,CA:FALSE") ||
+      !add_extension(made, issuer, NID_key_usage, "critical,digitalSignature") ||
+      !add_extension(made, issuer, NID_ext_key_usage, "serverAuth") ||
+      !add_extension(made, issuer, NID_subject_key_identifier, "hash") ||
+      !add_extension(made, issuer, NID_authority_key_identifier, "keyid:always") ||
+      !add_extension(made, issuer, NID_subject_alt_name,
+                     alternative_names({.name = "", .hosts = {hosts.begin(), hosts.end()}})) ||
+      X509_sign(&made, root.key.get(), EVP_sha256()) <= 0)
+    return openssl_failure("sign a certificate");
+  return certificate;
+}
+
 Result<trust::RevocationList> sign_revocation_list(const Root& root, std::span<const Revocation> revoked, std::int64_t number) {
   trust::RevocationList list(X509_CRL_new());
   const Asn1Time from = to_asn1(trust::wall_now() - trust::kBackdateMax);

@@ -50,6 +50,9 @@ Result<trust::Key> make_key();
 Result<Root> make_root(Seconds lifetime);
 // `key` needs only its public part.
 Result<trust::Certificate> sign_certificate(const Root& root, const Subject& subject, EVP_PKEY& key, const Validity& validity);
+// For a web server: without a role, and not for clients. REQUIRES: each host passes check_subject().
+Result<trust::Certificate> sign_https_certificate(const Root& root, std::span<const std::string> hosts, EVP_PKEY& key,
+                                                  const Validity& validity);
 // The list is valid as long as the root, because folders without an issuer cannot refresh it.
 Result<trust::RevocationList> sign_revocation_list(const Root& root, std::span<const Revocation> revoked, std::int64_t number);
 

@@ -24,12 +24,12 @@ class Authenticator {
 
   // `client`: its network address.
   Verdict check(const Credential& credential, const std::string& client);
+  bool has_valid_key(const Credential& credential);
   bool has_key_file() const { return has_key_file_; }
   bool has_login_file() const { return has_login_file_; }
 
  private:
   Authenticator(const std::string& key_file, const std::string& login_file, std::string salt);
-  bool has_valid_key(const Credential& credential);
 
   const bool has_key_file_, has_login_file_;
   PasswordChecker passwords_;

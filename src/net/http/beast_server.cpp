@@ -105,7 +105,8 @@ void set_target(Request& request, std::string_view target) {
 
 class Session : public std::enable_shared_from_this<Session> {
  public:
-  Session(tcp::socket socket, Shared& shared) : stream_(std::move(socket)), shared_(shared) {}
+  Session(tcp::socket socket, Shared& shared)
+      : peer_(peer_facts(socket.native_handle(), shared.settings.security)), stream_(std::move(socket)), shared_(shared) {}
   ~Session() {
     give_room_back();
     if (feed_) feed_->end();
@@ -153,14 +154,11 @@ class Session : public std::enable_shared_from_this<Session> {
  private:
   void on_head(Failure failure) {
     if (failure) return refuse(failure);
-    const Security& security = shared_.settings.security;
     request_ = std::make_shared<Request>(head_of(parser_->get()));
     is_head_ = parser_->get().method() == bhttp::verb::head;
     is_http10_ = parser_->get().version() < 11;
-    if (security.certificate && !stream_.is_tls()) return fail(400, "this port serves HTTPS: use https:// in the address");
     stream_.expires_without_progress(shared_.settings.transfer);
-    if (!security.authenticator) return admit();
-    admission_.emplace(shared_.settings, shared_.refusals, stream_.client(), *request_, !parser_->is_done());
+    admission_.emplace(shared_.settings, shared_.refusals, stream_.client(), peer_, *request_, !parser_->is_done());
     authenticate();
   }
 
@@ -251,6 +249,7 @@ class Session : public std::enable_shared_from_this<Session> {
     stream_.expires_never();
     auto request = std::move(request_);
     request->body = std::move(message.body());
+    request->has_credential = admission_->has_credential();
     if (shared_.settings.watches_clients) request->abandoned = CancelToken();
     // Nothing is under way on the connection meanwhile, so the thread must be told to stay.
     auto stays = asio::make_work_guard(stream_.get_executor());
@@ -424,6 +423,7 @@ class Session : public std::enable_shared_from_this<Session> {
     return {text.data(), text.size()};
   }
 
+  const PeerFacts peer_;
   Stream stream_;
   asio::steady_timer hash_poll_{stream_.get_executor()};
   asio::steady_timer delivery_poll_{stream_.get_executor()};
@@ -435,7 +435,7 @@ class Session : public std::enable_shared_from_this<Session> {
   beast::flat_buffer buffer_{kBufferBytesMax};
   std::optional<bhttp::request_parser<bhttp::string_body>> parser_;
   std::shared_ptr<Request> request_;    // until the handler has it
-  std::optional<Admission> admission_;  // nothing: no credentials are required
+  std::optional<Admission> admission_;  // nothing before the head has arrived
   std::optional<bhttp::response<bhttp::string_body>> answer_;
   std::optional<std::chrono::steady_clock::time_point> waits_since_;
   std::shared_ptr<Feed> feed_;      // behind the last answer

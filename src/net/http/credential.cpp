@@ -87,6 +87,7 @@ KeyFile parse_key_file(std::string_view bytes, std::string_view path) {
         !std::ranges::all_of(key, [](char c) { return c > ' ' && c <= '~'; }))
       return fmt::format("an API key has {} to {} ASCII characters and no spaces: create one with `openssl rand -hex 32`",
                          kKeyBytesMin, kSecretBytesMax);
+    if (file.digests.empty()) file.first = key;
     file.digests.push_back(sha256(key));
     return {};
   });

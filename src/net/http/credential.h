@@ -37,7 +37,8 @@ Credential parse_credential(std::string_view authorization, std::string_view api
 // In both kinds of file, empty lines and lines that start with '#' are skipped.
 struct KeyFile {
   std::vector<Sha256> digests = {};
-  Status problem = {};  // the first invalid line, or that the file has no entry
+  std::string first = {};  // valid key
+  Status problem = {};     // the first invalid line, or that the file has no entry
 };
 KeyFile parse_key_file(std::string_view bytes, std::string_view path);
 

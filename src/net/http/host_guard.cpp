@@ -56,7 +56,7 @@ bool has_known_host(const Request& request, std::string_view own_name, const Pub
   const std::string_view name = host_name(request);
   if (request.header_count("host") != 1) return false;
   return is_address(name) || is_same_word(name, "localhost") ||
-         (!name.empty() && (is_same_word(name, own_name) || is_same_word(name, proxy.host))) || security.authenticator ||
+         (!name.empty() && (is_same_word(name, own_name) || is_same_word(name, proxy.host))) || request.has_credential ||
          (security.certificate && security.certificate->covers(name));
 }
 

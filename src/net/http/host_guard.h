@@ -21,8 +21,8 @@ Result<PublicUrl> parse_public_url(std::string_view text, std::string_view optio
 // `Host` without the port.
 std::string_view host_name(const Request& request);
 // False for a name that may lead here by somebody else's DNS. Known are localhost, IP addresses, `own_name` (where the server was
-// told to listen), the proxy's name and those of the HTTPS certificate. With credentials any name is: a browser sends them only
-// to the name for which they were entered.
+// told to listen), the proxy's name and those of the HTTPS certificate. With a credential any name is: a browser sends it only
+// to the name for which it was entered.
 bool has_known_host(const Request& request, std::string_view own_name, const PublicUrl& proxy, const Security& security);
 // Whether it comes from a page of another site than this server and its proxy.
 bool has_foreign_origin(const Request& request, const PublicUrl& proxy);

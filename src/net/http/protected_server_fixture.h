@@ -13,6 +13,7 @@
 #include "core/platform/descriptor.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "net/http/protection.h"
 #include "net/http/server.h"
 
 namespace tideline::http {
@@ -29,7 +30,7 @@ class ProtectedServer {
     const SecurityFiles files{.api_keys = folder_.path() + "/keys", .logins = folder_.path() + "/logins"};
     TIDELINE_CHECK(write_file_atomic(files.api_keys, kKey));
     TIDELINE_CHECK(write_file_atomic(files.logins, "admin:" + std::string(kHash)));
-    Security security = open_security(files).value();
+    Security security = protect({.files = files}, {Purpose::kMetrics, {.host = "127.0.0.1"}}).value();
     security.accepts_form_key = true;
     security.is_public = [](std::string_view path) { return path == "/health"; };
     const auto handler = [](const Request& request) {

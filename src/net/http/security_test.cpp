@@ -1,7 +1,5 @@
 // Goal: only valid credentials reach the handler, files as people save them load, and failed logins cannot starve others.
 // tests/http has the tests with real clients and HTTPS.
-#include "net/http/security.h"
-
 #include <cstdlib>
 #include <thread>
 
@@ -166,17 +164,6 @@ TEST(HttpAdmission, SearchesABoundedPartOfTheBodyForTheKey) {
   EXPECT_THAT(post(form_part("image", std::string(kBytesBeforeKeyMax - 1000, 'x')) + key), HasSubstr(kContent));
   EXPECT_THAT(post(key + large), HasSubstr(kContent));
   EXPECT_THAT(post(large + key), AllOf(StartsWith("HTTP/1.1 401"), HasSubstr("before the image")));
-}
-
-TEST(HttpSecurity, WarnsBeyondLoopback) {
-  const TempFolder folder = TempFolder::make("tideline-http").value();
-  ASSERT_TRUE(write_file_atomic(folder.path() + "/keys", kKey));
-  const Security none, keys = open_security({.api_keys = folder.path() + "/keys"}).value();
-  const Address any{.host = "0.0.0.0", .port = 80}, loopback{.host = "127.0.0.1", .port = 80};
-  EXPECT_FALSE(none.exposure("it", loopback));
-  EXPECT_FALSE(keys.exposure("it", loopback));
-  EXPECT_THAT(none.exposure("it", any).value_or(""), AllOf(StartsWith("it at http://0.0.0.0:80/"), HasSubstr("no password")));
-  EXPECT_THAT(keys.exposure("it", any).value_or(""), HasSubstr("travel in clear"));
 }
 
 }  // namespace

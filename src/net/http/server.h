@@ -1,6 +1,6 @@
 // Server: an HTTP/1.1 server for a handful of programs and people: pages, interfaces, pictures that recorders send. Connections,
-// heads, bodies and times are bounded (limits.h); connections are kept alive. HTTPS and authentication are optional
-// (security.h); the handler sees authenticated requests only.
+// heads, bodies and times are bounded (limits.h); connections are kept alive. The handler sees only the requests
+// that its Security admits (security.h).
 //
 // The handler is called on threads of the server, for several requests at once, and may wait: each connection has one request at
 // a time. What it throws is answered with status 500.
@@ -39,6 +39,7 @@ struct Request {
   Headers headers;
   std::string body;
   bool is_https = false;
+  bool has_credential = false;  // It was admitted for a key or login, and not for its peer or path.
   // Cancelled when the client has closed its connection, with ServerSettings::watches_clients.
   CancelToken abandoned = CancelToken::none();
   // The first of that name, in whatever case; empty: there is none.

@@ -14,6 +14,8 @@ namespace {
 
 // For TLS 1.2: forward secrecy and authenticated encryption, as TLS 1.3 always has.
 constexpr const char* kTls12Ciphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
+// A service may start before its machine has an address.
+constexpr std::chrono::seconds kRenewalPeriod{10};
 
 Result<trust::TlsContext> make_server_context(const std::string& certificate_file, std::string_view certificate_pem,
                                               const std::string& key_file, std::string_view key_pem) {
@@ -56,14 +58,23 @@ ServerCertificate::ServerCertificate(const std::string& certificate_file, const 
       }) {}
 
 Result<std::shared_ptr<ServerCertificate>> ServerCertificate::open(const std::string& certificate_file,
-                                                                   const std::string& key_file) {
+                                                                   const std::string& key_file, std::function<Status()> renew) {
   std::shared_ptr<ServerCertificate> certificate(new ServerCertificate(certificate_file, key_file));
+  certificate->renew_ = std::move(renew);
   TIDELINE_CHECK_OK(certificate->files_.read());
   return certificate;
 }
 
 std::shared_ptr<SSL_CTX> ServerCertificate::context() {
   const std::lock_guard lock(mutex_);
+  if (const SteadyTime now = std::chrono::steady_clock::now(); renew_ && now >= next_renewal_) {
+    next_renewal_ = now + kRenewalPeriod;
+    Status renewed = renew_();
+    if (renewed) renewed = files_.read();
+    std::string error = renewed ? std::string() : renewed.error().message;
+    if (!renewed && error != renewal_error_) log(LogLevel::kWarning, "cannot renew the certificate for HTTPS: " + error);
+    renewal_error_ = std::move(error);
+  }
   files_.refresh();
   return context_;
 }

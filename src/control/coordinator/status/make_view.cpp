@@ -340,6 +340,8 @@ std::shared_ptr<const FleetView> make_view(const FleetParts& parts) {
     view->standing = setup.credentials->standing();
     view->certificates = certificates_of(view->standing->identity, setup.fleet.cluster, parts.health.probes());
   }
+  view->dashboard = setup.dashboard;
+  view->open_to = to_strings(setup.http.open_to);
   view->stored = parts.state.snapshot();
   view->at_start = parts.state.at_start();
   view->state_error = parts.state.error();

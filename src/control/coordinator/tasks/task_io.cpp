@@ -62,7 +62,7 @@ TaskIo::TaskIo(const WantedFleet& wanted, const FleetCosts& costs, const SiteHea
       costs_(costs),
       health_(health),
       transport_(transport),
-      feeds_(wanted.fleet().tasks, wanted.setup().http_security, wanted.fleet().folder, wanted.setup().input_folder) {}
+      feeds_(wanted.fleet().tasks, wanted.setup().http, wanted.fleet().folder, wanted.setup().input_folder) {}
 
 Status TaskIo::open(const StoredFleet& stored, Accounts accounts) {
   const CoordinatorSetup& setup = wanted_.setup();

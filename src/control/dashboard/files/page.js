@@ -24,7 +24,8 @@ function showSummary(site) {
   const [first] = certificates(site);
   const isKnown = Object.values(site.nodes).every((node) => node.certificate);
   const expiry = first && isKnown ? ` Certificates are valid until ${new Date(first[1].expiry_ms).toLocaleDateString()}.` : '';
-  say(byId('summary'), `${running.length} of ${many(tasks.length, 'task')} run, ${inTime} of them on time.${scale}${expiry}`);
+  const open = site.open_to ? ` Open to ${site.open_to.join(', ')} without encryption or credentials.` : '';
+  say(byId('summary'), `${running.length} of ${many(tasks.length, 'task')} run, ${inTime} of them on time.${scale}${expiry}${open}`);
 }
 
 /** @type {Site | null} */

@@ -82,6 +82,7 @@
  * @property {{count: number, alert: number, silent: number, full?: boolean, attention: Sensor[]}} [sensors]
  * @property {boolean} [commands] it is a site folder, which can pause cameras and forget sensors
  * @property {string[]} [paused] cameras, which are not among the tasks
+ * @property {string[]} [open_to] networks that need no credentials
  * @property {boolean} [editable] zones can be saved, and alarms accepted
  * @property {Record<string, SiteNode>} nodes
  * @property {Record<string, SiteLink>} links
