@@ -8,6 +8,7 @@ are illustrations.
 
 Only these things differ from the page:
 - 192.0.2.N becomes a loopback address of this process, with the same port; the camera's becomes that of rtsp_camera.py.
+- There `serve` needs neither HTTPS nor a key, so `curl` gets none. tests/nat follows the README on real addresses.
 - `trust join` runs with a home folder of its own, as on another machine, and gets the last token that was printed.
 - yolox_nano.onnx, photo.jpg and the like are the reader's own models and inputs: reader_files.py provides them.
 - The model hub is a mock, with yolox_nano.onnx as the default detector.
@@ -116,6 +117,8 @@ class Reader(contextlib.ExitStack):
         self.broker = self.enter_context(Broker(*logged, listen=f"{self.localise(address)}:1883", folder=self.logs))
 
     def localise(self, text):
+        if "--cacert $TRUST" in text:
+            text = re.sub(r"--cacert \S+ -H \S+", "", text).replace("https://", "http://")
         return (text.replace(CAMERA, self.camera) if self.camera else text).replace("192.0.2.", self.network)
 
     def as_on_the_page(self, output):
@@ -190,7 +193,7 @@ class Reader(contextlib.ExitStack):
             self.wait_for("a token", lambda: "tljoin1." in self.invitation.stdout.read_text())
             return self.invitation
         if line.startswith("tideline trust join "):
-            assert line in self.invitation.stdout.read_text()
+            assert line.split("#")[0].strip() in self.invitation.stdout.read_text()
             command = self.run(f"grep tljoin1 {self.invitation.stdout} | XDG_STATE_HOME={self.logs}/server {line}")
             self.finish(self.invitation)
             return command

@@ -155,6 +155,7 @@ class PrivateByDefault(Case):
         change("--open-to", OTHER)
         change("--phone")
         self.wait_for("the task", lambda: self.remote(f"http://{readings}", "-d", "48") == 200)
+        self.assertEqual([self.remote(f"http://{state}", *given) for given in ([], login)], [401, 200])
         self.assertEqual(self.tideline("fleet status home -o json").json()["open_to"], [OTHER + "/32"])
         self.assertIn(f"open to     {OTHER}/32", self.tideline("fleet status home").stdout)
         self.assertEqual(json.loads(self.call("curl", *login, local + "/state").stdout)["open_to"], [OTHER + "/32"])

@@ -35,7 +35,8 @@ class Chart(unittest.TestCase):
         return objects[WORKLOADS[component], f"tideline-{component}"]["spec"]["template"]
 
     def test_lint(self):
-        self.helm({"image": "localhost/tideline", "podMonitor": {"enabled": True}}, "lint", "--strict", CHART)
+        self.helm({"image": "localhost/tideline", "podMonitor": {"enabled": True}, "openTo": ["10.0.0.0/8"]}, "lint", "--strict",
+                  CHART)
 
     def test_a_new_version_replaces_the_pods_but_keeps_their_selectors(self):
         objects = self.render()
@@ -75,15 +76,20 @@ class Chart(unittest.TestCase):
         for component in ("cloud", "operator"):
             self.assertEqual(self.pod(objects, component), self.pod(self.render(), component))
 
-    def test_probes_need_no_key_and_follow_https(self):
-        objects = self.render(cloud={"extraArgs": ["--https-certificate=/a", "--https-key=/b"]})
-        for component, scheme in (("edge", "HTTP"), ("cloud", "HTTPS")):
-            [container] = self.pod(objects, component)["spec"]["containers"]
-            for probe in ("startupProbe", "readinessProbe", "livenessProbe"):
-                self.assertEqual(container[probe]["httpGet"], {"path": "/healthz", "port": "metrics", "scheme": scheme})
+    def test_only_named_networks_need_no_credentials(self):
+        def access(component, **values):
+            [container] = self.pod(self.render(**values), component)["spec"]["containers"]
+            return [each for each in container["args"] if each.startswith(("--trust", "--open-to", "--owner"))]
+
+        self.assertEqual(access("edge"), ["--trust=/etc/tideline/trust", "--owner=operator"])
+        for component in WORKLOADS:
+            self.assertEqual(access(component, tls={"enabled": False}, openTo=["10.0.0.0/8"]), ["--open-to=10.0.0.0/8"])
+        for values in ({"tls": {"enabled": False}}, {"podMonitor": {"enabled": True}}):
+            self.assertIn("openTo", self.helm({"image": "localhost/tideline", **values}, "template", CHART, fails=True))
 
     def test_services_and_monitors_select_their_pods_and_ports(self):
-        objects = self.render(podMonitor={"enabled": True, "labels": {"release": "metrics"}, "endpoint": {"interval": "15s"}})
+        objects = self.render(podMonitor={"enabled": True, "labels": {"release": "metrics"}, "endpoint": {"interval": "15s"}},
+                              openTo=["10.0.0.0/8"])
         for component in WORKLOADS:
             pod, name = self.pod(objects, component), f"tideline-{component}"
             service, monitor = objects["Service", name]["spec"], objects["PodMonitor", name]

@@ -8,8 +8,8 @@ import re
 import tempfile
 import time
 
-from container import Image
-from control_plane import ApiError, ControlPlane
+from container import POD_ADDRESSES, Image
+from control_plane import HOST, ApiError, ControlPlane
 from harness import ROOT, TIMEOUT_S, Failure, run, wait_for, write_json
 from kubelet import Kubelet
 from surroundings import BROKER_PASSWORD, CAMERA_PASSWORD, HOSTS, TlsBroker, Web
@@ -89,7 +89,8 @@ class Release:
     def install(self, values=None, command="install"):
         """With the example's values, then `values`, and short profiles."""
         path = self.cluster.folder / "values.json"
-        write_json(path, {"image": "localhost/tideline", **(values or {})})
+        # The test reads metrics from HOST, and pods without TLS call each other.
+        write_json(path, {"image": "localhost/tideline", "openTo": [HOST, str(POD_ADDRESSES)], **(values or {})})
         self.helm(command, "tideline", CHART, "--values", EXAMPLE / "values.yaml", "--values", path, "--set",
                   "operator.extraArgs={--profile-time=0.2}")
 

@@ -5,18 +5,23 @@ Three machines on one switch, each with a network namespace and a home folder of
 """
 import json
 import os
+import pathlib
 import re
 import socket
 import subprocess
+import sys
 import threading
 import unittest
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
+
+import frames
 import numpy
 import onnx
-from harness import Case, network, wire, write_json
+from harness import ROOT, Case, network, wire, write_json
 from onnx import helper, numpy_helper
 
-HOSTS = {"gateway": "203.0.113.1", "server": network.SERVER, "third": "203.0.113.99"}
+HOSTS = {"gateway": "192.0.2.10", "server": "192.0.2.20", "third": "192.0.2.99"}
 DENIED = 6
 ALICE = 61001
 RUN = "run m.onnx --input x.npy --cluster cluster.yaml --cuts 1 --profile-time 0.05 -n 1 --verify"
@@ -29,9 +34,9 @@ class Machines(Case):
         except (PermissionError, subprocess.CalledProcessError) as error:
             print(f"NOT TESTED: admission of other machines needs network namespaces: {error}")
             raise unittest.SkipTest("no network namespaces") from error
-        self.hosts = {"server": self.switch.server, "gateway": network.Host(), "third": network.Host()}
-        for name in ("gateway", "third"):
-            self.switch.attach(self.hosts[name], HOSTS[name])
+        self.hosts = {name: network.Host() for name in HOSTS}
+        for name, host in self.hosts.items():
+            self.switch.attach(host, HOSTS[name])
         self.use_folder()
         random = numpy.random.default_rng(1)
         self.weights = [random.normal(size=shape).astype("float32") for shape in ((64, 64), (64, 3))]
@@ -48,7 +53,8 @@ class Machines(Case):
                       for name, tier in (("gateway", "edge"), ("server", "cloud"))]})
 
     def home(self, machine):
-        return {**os.environ, "XDG_STATE_HOME": str(self.folder / f"{machine}.state")}
+        variables = {name: value for name, value in os.environ.items() if name != "XDG_STATE_HOME"}
+        return {**variables, "HOME": str(self.folder / f"{machine}.home"), "no_proxy": "*"}
 
     def on(self, machine, line, *arguments, **options):
         with self.hosts[machine].entered():
@@ -65,6 +71,7 @@ class Machines(Case):
         command = re.search(r"tideline (trust join \S+)", waiting.output)[1]
         self.on("server", command, input=waiting.address + "\n")
         self.assertEqual(waiting.process.wait(60), 0)
+        return command
 
     def record(self):
         """Returns what has crossed the server's link, as it grows."""
@@ -104,17 +111,17 @@ class Invitation(Machines):
         for secret in (self.weight_bytes(), self.input.tobytes()[:48], b"TIDELINE"):
             self.assertNotIn(secret, packets)
 
-        for options in ((), ("--open-to", "203.0.113.0/24")):
+        for options in ((), ("--open-to", "192.0.2.0/24")):
             nodes = self.on("third", "status cluster.yaml -o json", *options, exit_code=DENIED).stdout
             self.assertEqual([node["up"] for node in json.JSONDecoder().raw_decode(nodes)[0]["nodes"]], [False, False])
         # An open network of an HTTP client leaves the links to admitted machines encrypted.
-        self.on("gateway", RUN, "--open-to", "203.0.113.0/24")
+        self.on("gateway", RUN, "--open-to", "192.0.2.0/24")
         self.assertIn("invite from that one", self.on("server", "fleet invite third --listen", HOSTS["server"], exit_code=3).stderr)
-        self.assertIn("has invited machines", self.on("gateway", "trust join 203.0.113.99:7410", exit_code=3).stderr)
+        self.assertIn("has invited machines", self.on("gateway", "trust join 192.0.2.99:7410", exit_code=3).stderr)
 
     def test_the_gateways_node_renews_and_revokes(self):
         self.admit()
-        authority = self.folder / "gateway.state/tideline/trust/authority"
+        authority = self.folder / "gateway.home/.local/state/tideline/trust/authority"
         self.start_nodes(names=["gateway"])
         token = self.on("gateway", "trust token", authority, "server", "--role", "node", "--valid", "6s").stdout
         first = self.on("server", f"trust join {HOSTS['gateway']}:7410 -o json", input=token).json()
@@ -126,15 +133,41 @@ class Invitation(Machines):
         self.wait_for("no refusal", lambda: "revoked" in self.on("gateway", "status cluster.yaml", exit_code=None).output)
 
 
+class Readme(Machines):
+    def test_its_commands_work_and_keep_the_third_machine_out(self):
+        section = (ROOT / "README.md").read_text().split("## Run it on two machines")[1].split("\n## ")[0]
+        cluster, invitation, services, client = re.findall(r"```\w+\n(.*?)```", section, re.S)
+        (self.folder / "cluster.yaml").write_text(cluster)
+        (self.folder / "yolox_nano.onnx").write_bytes(frames.detector(False))
+        write_json(self.folder / "yolox_nano.yaml", frames.model_config(False))
+        (self.folder / "photo.jpg").write_bytes(frames.jpeg(0, 7))
+        packets = self.record()
+        invite, join = re.findall(r"^tideline (.*?) +#", invitation, re.M)
+        self.assertEqual(self.admit(invite), join)
+        for line, machine in zip(re.findall(r"^tideline (.*) &", services, re.M), ("server", "gateway", "gateway"), strict=True):
+            with self.hosts[machine].entered():
+                self.new_command(line, ready="serving at" if line.startswith("serve") else "listening on",
+                                 env=self.home(machine)).start()
+        with self.hosts["gateway"].entered():
+            self.assertIn("boxes", self.call("bash", "-e", "-c", client, env=self.home("gateway")).json()["result"])
+        with self.hosts["third"].entered():
+            for scheme, status in (("http", "400"), ("https", "401")):
+                self.assertEqual(self.call("curl", "-sk", "-o", "reply", "-w", "%{http_code}",
+                                           f"{scheme}://192.0.2.10:8000/v2/models", env=self.home("third")).stdout, status)
+        self.on("third", "status cluster.yaml", exit_code=DENIED)
+        self.assertGreater(len(packets), 0)
+        self.assertNotIn(b"TIDELINE", packets)
+
+
 class OpenNetwork(Machines):
     def test_only_the_named_network_needs_nothing(self):
         packets = self.record()
-        opened = ("--open-to", "203.0.113.0/28")
+        opened = ("--open-to", "192.0.2.0/27")
         self.start_nodes(*opened)
         self.assertIn("identical to the unsplit model", self.on("gateway", RUN, *opened).stdout)
         self.wait_for("the recording would not have shown weights", lambda: self.weight_bytes() in packets)
         nodes = self.on("gateway", "status cluster.yaml -o json", *opened).json()["nodes"]
-        self.assertEqual([node["open_to"] for node in nodes], [["203.0.113.0/28"]] * 2)
+        self.assertEqual([node["open_to"] for node in nodes], [["192.0.2.0/27"]] * 2)
         self.assertIn("requires TLS", self.on("third", "status cluster.yaml", *opened, exit_code=DENIED).output)
         self.assertIn("whole internet", self.on("third", "status cluster.yaml --open-to 0.0.0.0/0", exit_code=2).stderr)
 
@@ -156,7 +189,7 @@ class OpenNetwork(Machines):
                 return wire.read(connection.makefile("rb"), wire.HELLO_BYTES)[14:16] == bytes(2)
 
         self.assertTrue(is_welcome(0))
-        self.assertFalse((self.folder / "gateway.state").exists())
+        self.assertFalse((self.folder / "gateway.home/.local/state").exists())
         self.assertFalse(is_welcome(ALICE))
 
 

@@ -321,6 +321,7 @@ Status keep_up(Context& context, UpArguments arguments, const FleetOwner& owner 
   arguments.page.open_to = context.open_to;
   while (true) {
     context.credentials = own_credentials;
+    context.open_to = arguments.page.open_to;
     TIDELINE_TRY(const auto host, open_host(context, arguments.file));
     host->keep_node_in_folder();
     if (arguments.is_temporary) host->ignore_running_node();

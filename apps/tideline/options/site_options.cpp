@@ -74,6 +74,8 @@ Result<std::unique_ptr<site::Host>> open_host(Context& context, const std::strin
   TIDELINE_CHECK_OK(site::FolderEdit::recover(std::filesystem::path(site::edited_file(fleet_file)).parent_path()));
   TIDELINE_TRY(auto host, site::Host::open(fleet_file, context.credentials));
   context.credentials = host->credentials();
+  if (const site::Texts& stored = host->settings().dashboard; context.open_to.empty() && stored.contains("open-to"))
+    if (auto networks = parse_networks(split(stored.at("open-to"), ','))) context.open_to = std::move(*networks);
   return host;
 }
 

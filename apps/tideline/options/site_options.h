@@ -14,7 +14,7 @@ namespace tideline::app {
 void add_fleet_argument(CLI::App& command, std::string& file);
 // Call it before anything is read from a site's folder: root becomes its owner (control/site/owner.h).
 Status enter_site(const Context& context, const std::string& folder);
-// Also enters a site, and gives the context its credentials.
+// Also enters a site, and gives the context its credentials and open networks.
 Result<std::unique_ptr<site::Host>> open_host(Context& context, const std::string& fleet_file);
 
 // The given options as a site stores them, with absolute paths.

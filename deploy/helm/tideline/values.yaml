@@ -19,6 +19,12 @@ tls:
   nodeSecret: tideline-node
   # Role caller. Keep its name when you replace it: nodes store results under that name.
   operatorSecret: tideline-operator
+  # The name in that certificate. The cameras and sinks of edge pods serve only it.
+  operatorName: operator
+
+# Networks, as CIDRs, that may read the metrics unencrypted and without a key. With tls.enabled false they may also use the nodes,
+# and must include the network of the pods.
+openTo: []
 
 # A headless Service for each of edge, cloud and operator.
 service:

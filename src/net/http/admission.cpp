@@ -31,7 +31,8 @@ Admission::Admission(const ServerSettings& settings, LogLimit& refusals, std::st
   }
   lacks_https_ = !head.is_https && !may_be_clear;
   if (lacks_https_) return;
-  is_exempt_ = peer.is_open_to || gate_.exempt == Exempt::kEveryone || (gate_.exempt == Exempt::kOwner && peer.is_owner);
+  is_exempt_ =
+      (peer.is_open_to && !gate_.given) || gate_.exempt == Exempt::kEveryone || (gate_.exempt == Exempt::kOwner && peer.is_owner);
   if (is_exempt_) {
     state_ = State::kAdmitted;
     return;

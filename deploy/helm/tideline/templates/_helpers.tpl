@@ -117,10 +117,16 @@ envFrom:
 {{- end }}
 {{- end }}
 
-{{/* Of the port `metrics`. */}}
-{{- define "tideline.scheme" -}}
-{{- $arguments := (get (first .).Values (last .)).extraArgs | default list | join " " -}}
-{{- ternary "HTTPS" "HTTP" (contains "--https-certificate" $arguments) -}}
+{{/* Who may connect, as arguments. It takes the root context. */}}
+{{- define "tideline.access" -}}
+{{- if .Values.tls.enabled }}
+- --trust=/etc/tideline/trust
+{{- else if not .Values.openTo }}
+{{- fail "without tls.enabled, set `openTo` to the network of the pods: every address in it can then use the nodes" }}
+{{- end }}
+{{- range .Values.openTo }}
+- --open-to={{ . }}
+{{- end }}
 {{- end }}
 
 {{- define "tideline.mounts" -}}

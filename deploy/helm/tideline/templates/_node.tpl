@@ -40,8 +40,9 @@ spec:
         {{- with $values.workers }}
         - --workers={{ int . }}
         {{- end }}
+        {{- include "tideline.access" $root | trim | nindent 8 }}
         {{- if $root.Values.tls.enabled }}
-        - --trust=/etc/tideline/trust
+        - --owner={{ $root.Values.tls.operatorName | default "operator" }}
         {{- end }}
         {{- if $values.cameras }}
         - --cameras=/etc/tideline/config/cameras.yaml
@@ -63,15 +64,15 @@ spec:
         - {name: metrics, containerPort: 9411}
       # Not the node's own port: it logs each connection that closes without a handshake.
       startupProbe:
-        httpGet: {path: /healthz, port: metrics, scheme: {{ include "tideline.scheme" . }}}
+        httpGet: {path: /healthz, port: metrics}
         periodSeconds: 2
         timeoutSeconds: 5
         failureThreshold: 150
       readinessProbe:
-        httpGet: {path: /healthz, port: metrics, scheme: {{ include "tideline.scheme" . }}}
+        httpGet: {path: /healthz, port: metrics}
         timeoutSeconds: 5
       livenessProbe:
-        httpGet: {path: /healthz, port: metrics, scheme: {{ include "tideline.scheme" . }}}
+        httpGet: {path: /healthz, port: metrics}
         timeoutSeconds: 5
         failureThreshold: 6
       {{- with $values.moveSeconds }}

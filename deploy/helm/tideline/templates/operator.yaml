@@ -32,9 +32,7 @@ spec:
             - --probes={{ .Values.listenHost }}:8081
             - --lease-duration={{ int .Values.operator.leaseSeconds }}s
             - --log-level={{ .Values.logLevel }}
-            {{- if .Values.tls.enabled }}
-            - --trust=/etc/tideline/trust
-            {{- end }}
+            {{- include "tideline.access" . | trim | nindent 12 }}
             {{- if .Values.operator.secrets }}
             - --secrets=/etc/tideline/secrets
             {{- end }}

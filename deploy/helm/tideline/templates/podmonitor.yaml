@@ -1,7 +1,10 @@
 {{- if and (include "tideline.enabled" .) (.Values.podMonitor).enabled }}
+{{- if not (or .Values.openTo (.Values.podMonitor.endpoint).authorization) }}
+{{- fail "podMonitor needs `openTo` with the network of Prometheus, or podMonitor.endpoint.authorization" }}
+{{- end }}
 {{- range $name := include "tideline.components" . | fromJsonArray }}
 {{- $component := list $ $name }}
-{{- $endpoint := dict "port" "metrics" "path" "/metrics" "scheme" (include "tideline.scheme" $component | lower) }}
+{{- $endpoint := dict "port" "metrics" "path" "/metrics" "scheme" (ternary "https" "http" (empty $.Values.openTo)) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
