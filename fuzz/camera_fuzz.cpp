@@ -1,6 +1,6 @@
 // Any bytes from the program that reads cameras: whatever pieces they come in, the same messages are read, and written again they
-// are the same bytes. So are a piece of video, a block of sound and a moment of a camera. And any address: none is shown with its
-// credentials.
+// are the same bytes. So are a piece of video, a block of sound and a moment of a camera, and its stored key is the same key.
+// And any address: none is shown with its credentials.
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
@@ -9,6 +9,7 @@
 
 #include "runtime/camera/camera_link.h"
 #include "runtime/camera/camera_moment.h"
+#include "runtime/camera/known_keys.h"
 #include "runtime/camera/sound_block.h"
 #include "runtime/camera/video_piece.h"
 
@@ -58,6 +59,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (camera::sound_bytes(*block) != stream) std::abort();
   if (const auto moment = camera::parse_camera_moment(stream))
     if (camera::write_camera_moment(*moment) != stream) std::abort();
+  if (const auto known = camera::parse_known_key(stream, "key.json"))
+    if (*camera::parse_known_key(camera::write_known_key(*known), "key.json") != *known) std::abort();
+  if (const auto rule = camera::parse_key_rule(stream))
+    if (*camera::parse_key_rule(camera::key_rule_text(*rule)) != *rule) std::abort();
 
   const std::string address = "rtsp://me:" + std::string(stream) + "@192.0.2.30/stream1";
   const std::string shown = camera::without_credentials(address);

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/address_parts.h"
+#include "ffmpeg_tls.h"
 #include "rtsp_replies.h"
 #include "trouble.h"
 
@@ -107,8 +108,16 @@ Opened open_container(Session& session) {
 }  // namespace
 
 Opened open_demuxer(Session& session, RtspTransport first) {
-  if (session.kind() == AddressKind::kRtsp) return open_rtsp(session, first);
-  return session.kind() == AddressKind::kDevice ? open_device(session) : open_container(session);
+  if (session.key_check().is_required() && !can_check_ffmpeg_servers())
+    return End{"a site checks the TLS key of this stream, which needs an FFmpeg that is built with GnuTLS, as Debian's is"};
+  if (session.kind() == AddressKind::kDevice) return open_device(session);
+  KeyCheck& check = session.key_check();
+  const std::uint64_t accepted = check.accepted_count();
+  Opened opened = session.kind() == AddressKind::kRtsp ? open_rtsp(session, first) : open_container(session);
+  // FFmpeg does not say which server a connection is for, so all must have the camera's key.
+  if (check.accepted_count() > accepted && check.take_refused())
+    return End{"the camera redirects its stream to a server with another TLS key: use the address that it redirects to"};
+  return opened;
 }
 
 }  // namespace tideline::camera

@@ -66,7 +66,10 @@ class HttpCamera {
  private:
   // Nothing: the attempt goes on.
   std::optional<End> request() {
-    http_client::Client request({.user_agent = "Tideline", .is_camera = true});
+    http_client::Settings settings{.user_agent = "Tideline", .is_camera = true};
+    if (session_.key_check().is_required())
+      settings.accepts_server = [&](const std::vector<std::string>& chain) { return session_.key_check().accepts(chain); };
+    http_client::Client request(std::move(settings));
     // Small cameras serve one connection at a time, and some end a body only by closing it.
     request.start({.url = url_, .headers = {"Connection: close"}});
     std::string start;

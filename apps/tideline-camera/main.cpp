@@ -17,6 +17,7 @@
 #include "core/endpoints/timeouts.h"
 #include "core/version/version.h"
 #include "decode.h"
+#include "ffmpeg_tls.h"
 #include "http_camera.h"
 #include "microphone.h"
 #include "scaled_coder.h"
@@ -51,7 +52,8 @@ int sample(const CameraSettings& settings, Orders& orders, std::size_t frames) {
   Teller teller;
   Hardware hardware(settings.hwaccel, teller);
   Stillness stillness(settings.timeout);
-  Session session(settings, AddressKind::kFile, teller, orders, hardware, stillness, settings.timeout);
+  KeyCheck key_check(orders.key_rule(), settings.address, teller);
+  Session session(settings, AddressKind::kFile, teller, orders, hardware, stillness, key_check, settings.timeout);
   if (const End end = sample_stream(session, frames); !end.why.empty()) teller.trouble(end.why);
   teller.end();
   return EXIT_SUCCESS;
@@ -67,15 +69,21 @@ int run(const CameraSettings& settings, Orders& orders) {
   Teller teller;
   Hardware hardware(settings.hwaccel, teller);
   Stillness stillness(settings.timeout);
+  KeyCheck key_check(orders.key_rule(), settings.address, teller);
+  if (key_check.is_required()) check_ffmpeg_servers(key_check);
   StartTimeout start_timeout(settings.timeout);
   Backoff backoff(limits::kReconnectDelayMin, limits::kReconnectDelayMax);
   AddressKind kind = address_kind(settings.address);
   if (kind == AddressKind::kNone) kind = AddressKind::kFile;
   for (int mute = 0;;) {
-    Session session(settings, kind, teller, orders, hardware, stillness, start_timeout.get());
+    Session session(settings, kind, teller, orders, hardware, stillness, key_check, start_timeout.get());
     stillness.start(session.started());
     const RtspTransport transport = mute == kMuteBeforeUdp ? RtspTransport::kUdp : RtspTransport::kTcp;
     const End end = read_source(session, transport);
+    if (const std::optional<Sha256> refused = key_check.take_refused()) {
+      teller.other_key(*refused);
+      return EXIT_SUCCESS;
+    }
     if (end.kind == End::Kind::kLoginRefused) {
       teller.trouble(end.why, Message::kLogin);
       return EXIT_SUCCESS;

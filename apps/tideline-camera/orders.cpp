@@ -21,6 +21,9 @@ constexpr std::size_t kOrderBytesMax = 2 * kScalesMax * kScaleBytesMax;
 Result<CameraSettings> Orders::read_settings() {
   const std::string numbers = read_line().value_or("");
   const std::string address = read_line().value_or("");
+  const auto key_rule = parse_key_rule(read_line().value_or(""));
+  if (!key_rule) return Error{ErrorCode::kInvalidArgument, "expected settings as `tideline` writes them"};
+  key_rule_ = *key_rule;
   if (const auto demand = read_line()) set_demand(*demand);
   ::fcntl(STDIN_FILENO, F_SETFL, O_NONBLOCK);
   return parse_settings(numbers + '\n' + address);

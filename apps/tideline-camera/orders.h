@@ -8,7 +8,7 @@
 
 #include "core/base/result.h"
 #include "models/input/input_section.h"
-#include "runtime/camera/camera.h"
+#include "runtime/camera/camera_link.h"
 
 namespace tideline::camera {
 
@@ -26,6 +26,8 @@ class Orders {
  public:
   // Once. Waits for the settings and the first demand.
   Result<CameraSettings> read_settings();
+  // REQUIRES: read_settings().
+  const KeyRule& key_rule() const { return key_rule_; }
   // By the newest demand; never waits.
   const Outputs& outputs();
 
@@ -35,6 +37,7 @@ class Orders {
   void set_demand(const std::string& line);
 
   std::string unread_;
+  KeyRule key_rule_;
   Outputs outputs_;
 };
 

@@ -14,13 +14,14 @@ constexpr int kUselessTimeouts = 6;
 }  // namespace
 
 Session::Session(const CameraSettings& settings, AddressKind kind, Teller& teller, Orders& orders, Hardware& hardware,
-                 Stillness& stillness, std::chrono::milliseconds start_timeout)
+                 Stillness& stillness, KeyCheck& key_check, std::chrono::milliseconds start_timeout)
     : settings_(settings),
       kind_(kind),
       teller_(teller),
       orders_(orders),
       hardware_(hardware),
       stillness_(stillness),
+      key_check_(key_check),
       start_timeout_(start_timeout) {}
 
 void Session::progress() { progress_ = std::chrono::steady_clock::now(); }

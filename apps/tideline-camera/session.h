@@ -9,6 +9,7 @@
 
 #include "ffmpeg.h"
 #include "hardware.h"
+#include "key_check.h"
 #include "orders.h"
 #include "runtime/camera/frame_rules.h"
 #include "teller.h"
@@ -34,7 +35,7 @@ class Session {
  public:
   // `start_timeout` replaces the timeout of the settings until the first frame.
   Session(const CameraSettings& settings, AddressKind kind, Teller& teller, Orders& orders, Hardware& hardware,
-          Stillness& stillness, std::chrono::milliseconds start_timeout);
+          Stillness& stillness, KeyCheck& key_check, std::chrono::milliseconds start_timeout);
 
   const CameraSettings& settings() const { return settings_; }
   AddressKind kind() const { return kind_; }
@@ -42,6 +43,7 @@ class Session {
   Orders& orders() { return orders_; }
   Hardware& hardware() { return hardware_; }
   Stillness& stillness() { return stillness_; }
+  KeyCheck& key_check() { return key_check_; }
 
   // The camera has sent something that may lead to a frame: the timeout starts again.
   void progress();
@@ -69,6 +71,7 @@ class Session {
   Orders& orders_;
   Hardware& hardware_;
   Stillness& stillness_;
+  KeyCheck& key_check_;
   const std::chrono::milliseconds start_timeout_;
   const SteadyTime started_ = std::chrono::steady_clock::now();
   std::optional<SteadyTime> progress_;

@@ -31,6 +31,8 @@ class Teller {
   void sound(std::string_view block, std::int64_t taken_ms) { say(Message::Kind::kSound, taken_ms, block); }
   void coded(std::string_view bytes, Nanos took) { say(Message::Kind::kCoded, took.count(), bytes); }
   void skipped(int frames) { say(Message::Kind::kSkipped, frames, {}); }
+  void key(const Sha256& trusted) { say(Message::Kind::kKey, 0, trusted.hex()); }
+  void other_key(const Sha256& refused) { say(Message::Kind::kOtherKey, 0, refused.hex()); }
   void note(std::string_view warning);
   void damage(std::string_view why, int frames);
   void trouble(std::string_view sentence, Message::Cause cause = Message::kError);

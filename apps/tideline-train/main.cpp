@@ -10,6 +10,7 @@
 
 #include "../tideline/cli/output.h"
 #include "../tideline/cli/signals.h"
+#include "cli/hidden_arguments.h"
 #include "core/platform/open_files.h"
 #include "core/version/version.h"
 #include "train_commands.h"
@@ -47,6 +48,8 @@ int run(int argc, char** argv) {
 }  // namespace tideline::app
 
 int main(int argc, char** argv) {
+  tideline::app::HiddenArguments arguments(argc, argv);
+  argv = arguments.argv();
   try {
     return tideline::app::run(argc, argv);
   } catch (const std::bad_alloc&) {

@@ -3,6 +3,7 @@
 # Options, output and signals, shared with tideline-train.
 add_library(tideline_cli STATIC
   command.cpp cli/command_line.cpp cli/help.cpp cli/output.cpp cli/overwriting.cpp cli/page_file.cpp cli/pages.cpp
+  cli/hidden_arguments.cpp
   cli/signals.cpp options/log_option.cpp options/train_options.cpp options/trust_option.cpp cli/readiness.cpp)
 target_include_directories(tideline_cli PUBLIC .)
 target_link_libraries(tideline_cli PUBLIC
@@ -27,7 +28,7 @@ add_executable(tideline
   inspect/cmd_inspect.cpp
   init/cmd_init.cpp init/photo_answer.cpp init/way_trials.cpp
   zoo/cmd_zoo.cpp
-  watch/cmd_watch.cpp
+  watch/cmd_watch.cpp watch/password_prompt.cpp
   research/cmd_schedule.cpp
   research/cmd_reproduce.cpp research/cmd_simulate.cpp research/cmd_simulate_cluster.cpp
   plan/cmd_plan.cpp plan/plan_command.cpp plan/plan_group.cpp

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/hidden_arguments.h"
 #include "cli/output.h"
 #include "cli/readiness.h"
 #include "cli/signals.h"
@@ -101,6 +102,8 @@ int fail(int argc, char** argv, const Error& error) {
 }  // namespace tideline::app
 
 int main(int argc, char** argv) {
+  tideline::app::HiddenArguments arguments(argc, argv);
+  argv = arguments.argv();
   try {
     return tideline::app::finished(tideline::app::run(argc, argv));
   } catch (const std::bad_alloc&) {

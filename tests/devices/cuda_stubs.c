@@ -87,7 +87,7 @@ struct Dimensions {
 };
 
 int __cudaLaunchKernel(const void* kernel, struct Dimensions grid, struct Dimensions block, void** arguments) {
-  if (getenv("STUB_UNSUPPORTED_GPU")) return kNoKernelImage;
+  if (getenv("TIDELINE_TEST_UNSUPPORTED_GPU")) return kNoKernelImage;
   if (kernel != relu) return kSuccess;
   const float* input = *(float**)arguments[0];
   float* output = *(float**)arguments[1];

@@ -58,7 +58,7 @@ class OnStubs(DeviceTest):
         self.assertIn("stub GPU", device["engine"])
 
     def test_a_gpu_without_kernels_is_refused(self):
-        self.environment["STUB_UNSUPPORTED_GPU"] = "1"
+        self.environment["TIDELINE_TEST_UNSUPPORTED_GPU"] = "1"
         self.assertIn("compute capability", self.devices()["cuda:0"]["fix"])
 
     def test_a_node_runs_operators_that_call_into_the_engine(self):

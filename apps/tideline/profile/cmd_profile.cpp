@@ -71,8 +71,6 @@ struct ProfileArguments {
   Bytes memory_bytes = 0;          // parsed
   std::string cluster;             // its nodes measure; empty: this host does
   std::vector<std::string> nodes;  // of the cluster; empty: all
-  std::string keep_on_source;
-  std::string source;
 };
 
 // The codecs to measure.
@@ -388,9 +386,7 @@ Status profile_on_nodes(Context& context, const ProfileArguments& arguments, Mil
                                  .cluster = arguments.cluster,
                                  .nodes = arguments.nodes,
                                  .codecs = arguments.codecs.empty() ? std::vector<std::string>() : std::move(codecs),
-                                 .time = time,
-                                 .keep_on_source = arguments.keep_on_source,
-                                 .source = arguments.source});
+                                 .time = time});
 }
 
 Status profile(Context& context, ProfileArguments arguments) {
@@ -408,8 +404,6 @@ Status profile(Context& context, ProfileArguments arguments) {
   if (!arguments.cluster.empty()) return profile_on_nodes(context, arguments, time);
   if (context.credentials) CLI::refuse("--trust", "needs --cluster FILE");
   if (!arguments.nodes.empty()) CLI::refuse("--node", "needs --cluster FILE");
-  if (!arguments.source.empty()) CLI::refuse("--source", "needs --cluster FILE");
-  if (!arguments.keep_on_source.empty()) CLI::refuse("--keep-on-source", "needs --cluster FILE");
   TIDELINE_TRY(const std::vector<std::string> codecs, codecs_of(arguments));
   if (arguments.background) return profile_in_background(context, arguments, time, codecs);
   if (arguments.predict.empty() && !arguments.predictor.empty())
@@ -539,12 +533,6 @@ void add_profile_command(CLI::App& app, Context& context) {
                    "where run, plan and fleet find them")
       ->type_name("FILE");
   command->add_option("--node", arguments->nodes, "With --cluster: only this node (repeatable)")->type_name("NAME")->take_all();
-  command
-      ->add_option("--keep-on-source", arguments->keep_on_source,
-                   "With --cluster: as for `run`. Only the source gets --input; the other nodes get a synthetic sample")
-      ->type_name("BLOCKS");
-  command->add_option("--source", arguments->source, "With --cluster: the node where requests start, as for `run`")
-      ->type_name("NODE");
   add_device_option(*command, arguments->device)->excludes("--cluster")->excludes("--predict");
   command
       ->add_option("--memory", arguments->memory,

@@ -36,35 +36,18 @@ Result<std::vector<std::size_t>> nodes_of(const Cluster& cluster, const std::vec
   return nodes;
 }
 
-Result<SourcePolicy> sample_policy_of(const std::string& keep_on_source, const Chain& chain, const Cluster& cluster) {
-  std::vector<std::string> blocks;
-  blocks.reserve(chain.blocks.size());
-  for (const Block& block : chain.blocks) blocks.push_back(block.name);
-  Question question;
-  TIDELINE_CHECK_OK(keep_blocks(keep_on_source, blocks, question));
-  const std::uint32_t kept = question.keep_on_source.value_or(0);
-  if (kept > 0) TIDELINE_CHECK_OK(check_source_is_meant(cluster));
-  return SourcePolicy{.kept_blocks = kept, .sources = {static_cast<std::size_t>(cluster.source)}};
-}
-
 }  // namespace
 
 Status profile_nodes(Context& context, const ProfileNodesArguments& arguments) {
-  // Here the source matters only to a privacy setting.
-  TIDELINE_TRY(const SourcedCluster sourced, read_with_source(arguments.cluster, {.name = arguments.source}));
+  TIDELINE_TRY(const SourcedCluster sourced, read_with_source(arguments.cluster, {}));
   const Cluster& cluster = sourced.cluster;
-  if (!arguments.keep_on_source.empty()) print_note(context, sourced.note);
   TIDELINE_TRY(const std::vector<std::size_t> nodes, nodes_of(cluster, arguments.nodes));
   TIDELINE_TRY(LoadedModel loaded, load_model(arguments.model, StepBar(context).control()));
   TIDELINE_CHECK_OK(load_variants(loaded, arguments.model, 0, StepBar(context).control()));
   note_made_up(context, loaded.made_up_inputs);
   print_note(context, loaded.width_note);
-  TIDELINE_TRY(const SourcePolicy policy, sample_policy_of(arguments.keep_on_source, loaded.chain, cluster));
-  const SiteProfileOptions options{.folder = profiles_folder(arguments.cluster),
-                                   .time = arguments.time,
-                                   .codecs = arguments.codecs,
-                                   .anew = true,
-                                   .policy = policy};
+  const SiteProfileOptions options{
+      .folder = profiles_folder(arguments.cluster), .time = arguments.time, .codecs = arguments.codecs, .anew = true};
   const auto transport = make_node_transport(context.credentials);
   TIDELINE_TRY(std::vector<SiteProfile> found,
                site_profiles(cluster, nodes, arguments.model, loaded, *transport, options, StepBar(context).control()));

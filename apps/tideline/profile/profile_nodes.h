@@ -15,8 +15,6 @@ struct ProfileNodesArguments {
   std::vector<std::string> nodes;  // empty: all of the cluster
   std::vector<std::string> codecs;
   Millis time{0};
-  std::string keep_on_source = {};  // as for `run`
-  std::string source = {};          // as for `run`
 };
 // Measures anew where there is a profile already, keeps the profiles beside the cluster file, and prints a line for each node. A
 // node that cannot be asked has its reason there, and the exit code is its error's.

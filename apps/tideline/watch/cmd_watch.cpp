@@ -49,9 +49,11 @@
 #include "planning/fleet/task_zones.h"
 #include "planning/task/options.h"
 #include "runtime/camera/first_frame.h"
+#include "runtime/camera/known_keys.h"
 #include "runtime/sinks/site_id.h"
 #include "runtime/sound/sound_input.h"
 #include "train/accept/accepted_periods.h"
+#include "watch/password_prompt.h"
 
 namespace tideline::app {
 namespace {
@@ -73,6 +75,7 @@ struct WatchArguments {
   std::vector<std::string> classes;
   std::vector<std::string> unset;
   std::string accept;
+  std::string accepted_key;
   std::string detector_size;
   std::string device;
   PageArguments page;
@@ -414,6 +417,7 @@ Status save_site(const Context& context, const WatchArguments& arguments, const 
   // With --save this run stays in the draft, and must announce the same entities as later ones.
   std::error_code ignored;
   std::filesystem::copy(site::path_in(folder, answers::kSiteIdFile), site::path_in(draft, answers::kSiteIdFile), ignored);
+  std::filesystem::copy(site::path_in(draft, site::kCameraKeysFolder), site::path_in(folder, site::kCameraKeysFolder), ignored);
   if (arguments.site.empty() || !site.task.cluster.empty()) return {};
   // Without them the model is measured again.
   std::filesystem::copy(profiles_folder(site::path_in(draft, site::kClusterFile)),
@@ -504,6 +508,7 @@ Status start_new_site(Context& context, const WatchArguments& arguments) {
   TIDELINE_TRY(temporary, TempFolder::make("tideline-watch"));
   // The dashboard takes its title from this name.
   const std::string draft = site::path_in(temporary->path(), "watch");
+  camera::remember_keys_in(site::path_in(draft, site::kCameraKeysFolder));
   TIDELINE_CHECK_OK(complete_draft(context, arguments, site, draft));
   print_note(context, site.task.cluster.empty() ? "measuring the model on this machine" : "measuring the model on the nodes");
   if (has_resizable_detector(arguments)) TIDELINE_CHECK_OK(fit_default_detector(context, arguments, site, draft));
@@ -585,6 +590,7 @@ Status change_site(Context& context, WatchArguments arguments) {
   const std::string& folder = arguments.site;
   TIDELINE_TRY(auto edit, begin_site_edit(context, folder));
   TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
+  camera::remember_keys_in(site::path_in(folder, site::kCameraKeysFolder));
   take_task_name(stored, arguments);
   std::vector<std::string> named_tasks;
   TIDELINE_TRY(arguments.sources, stored.name_sources(arguments.sources, named_tasks));
@@ -683,7 +689,33 @@ Status enter_site_with_files(const Context& context, WatchArguments& arguments) 
   return enter_site(context, arguments.site);
 }
 
+// The first word may be a source too.
+Status ask_for_passwords(const Context& context, WatchArguments& arguments) {
+  std::vector<std::string*> words{&arguments.model};
+  for (std::string& source : arguments.sources) words.push_back(&source);
+  for (std::string* word : words) {
+    const auto [name, address] = watch::split_name(*word);
+    if (scheme_of(address).empty()) continue;
+    TIDELINE_TRY(const std::string complete, with_typed_password(address, context.interrupted));
+    word->replace(word->size() - address.size(), address.size(), complete);
+  }
+  TIDELINE_TRY(arguments.home_assistant, with_typed_password(arguments.home_assistant, context.interrupted));
+  return {};
+}
+
+// It does not start the site. A running one reads the key at its next attempt.
+Status accept_camera_key(const Context& context, const WatchArguments& arguments) {
+  if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site(context, arguments.site));
+  if (arguments.site.empty() || !site::is_site(arguments.site))
+    CLI::refuse("--accept-key", "it needs the --site of an existing site");
+  TIDELINE_TRY(const std::vector<std::string> cameras,
+               camera::accept_key(site::path_in(arguments.site, site::kCameraKeysFolder), arguments.accepted_key));
+  print_note(context, printable(fmt::format("accepted the new key of {}", fmt::join(cameras, ", ")), 400));
+  return {};
+}
+
 Status run_watch(Context& context, WatchArguments arguments) {
+  TIDELINE_CHECK_OK(ask_for_passwords(context, arguments));
   if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site_with_files(context, arguments));
   if (!arguments.model.empty() && !watch::names_model(arguments.model, arguments.sources.empty()))
     arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
@@ -742,6 +774,10 @@ void add_watch_command(CLI::App& app, Context& context) {
           "Fit the site's anomaly model again, with the latest incident of TASK[/SENSOR] as normal. Append @START for one "
           "alarm, or @START+ for its incident. --unset accept[=ALARM] undoes it")
       ->type_name("ALARM");
+  command
+      .add_option("--accept-key", arguments->accepted_key,
+                  "Trust the changed TLS key of a camera of the site. The status and the log show its fingerprint")
+      ->type_name("SHA256");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
   command
@@ -793,18 +829,22 @@ void add_watch_command(CLI::App& app, Context& context) {
       "  tideline watch pump mqtt://192.0.2.40/plant/+/pump --site plant");
   on_run(command, context, [&context, &command, arguments] {
     // As from an unset shell variable.
-    for (const char* flag : {"--site", "--home-assistant", "--accept", "--detector-size"})
+    for (const char* flag : {"--site", "--home-assistant", "--accept", "--accept-key", "--detector-size"})
       if (command.given_values(flag) == std::vector<std::string>{""}) CLI::refuse(flag, "the value is empty");
     if (const std::string why = site::access_problem(site::path_in(arguments->site, site::kSettingsFile));
         !arguments->site.empty() && !why.empty())
       CLI::refuse("--site", why);
     arguments->has_rate = command.get_option("--rate")->count() > 0;
-    if (arguments->accept.empty() && std::ranges::none_of(arguments->unset, unsets_accept)) return run_watch(context, *arguments);
+    const bool accepts_key = !arguments->accepted_key.empty();
+    if (!accepts_key && arguments->accept.empty() && std::ranges::none_of(arguments->unset, unsets_accept))
+      return run_watch(context, *arguments);
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
-                    arguments->unset.size() != (arguments->accept.empty() ? 1 : 0);
+                    arguments->unset.size() + (arguments->accept.empty() ? 0 : 1) + (accepts_key ? 1 : 0) != 1;
     for (const char* flag : {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate",
                              "--device", "--detector-size", "--pause", "--classes", "--phone"})
       has_more = has_more || command.get_option(flag)->count() > 0;
+    if (accepts_key && has_more) CLI::refuse("--accept-key", "make other changes in another command");
+    if (accepts_key) return accept_camera_key(context, *arguments);
     if (has_more) CLI::refuse("--accept", "accept or undo one alarm at a time, and make other changes in another command");
     if (arguments->unset == std::vector<std::string>{"accept="}) CLI::refuse("--unset", "the alarm is empty");
     return change_accepted_periods(context, *arguments);

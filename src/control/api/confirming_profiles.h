@@ -7,7 +7,6 @@
 #include "control/api/caller.h"
 #include "control/api/site_profiles.h"
 #include "net/transport/tls.h"
-#include "planning/profile/short_profile.h"
 
 namespace tideline {
 
@@ -16,9 +15,7 @@ namespace tideline {
 inline Result<std::vector<std::string>> confirming_profiles(const TaskCaller& caller, const Cluster& cluster,
                                                             const std::vector<std::size_t>& nodes,
                                                             const ModelArguments& arguments, const LoadedModel& loaded,
-                                                            SiteProfileOptions options) {
-  // A user may name profiles to keep the sample from the nodes. Only the host of that profile is asked for a full one.
-  if (options.time <= kShortProfileTime) options.policy = {.kept_blocks = 1};
+                                                            const SiteProfileOptions& options) {
   const auto found =
       site_profiles(cluster, nodes, arguments, loaded, *make_node_transport(caller.credentials), options, caller.control);
   TIDELINE_CHECK_OK(caller.control.check());

@@ -48,8 +48,7 @@ FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec,
         .folder = folder,
         .time = Millis{arguments.profile_seconds * 1e3},
         .codecs = std::move(codecs),
-        .may_be_short = !confirms && refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax,
-        .policy = arguments.policy};
+        .may_be_short = !confirms && refine != nullptr && arguments.profile_seconds > kWaitedSecondsMax};
     if (confirms) return confirming_profiles(caller, cluster, nodes, arguments.model, loaded, options);
     const auto transport = make_node_transport(caller.credentials);
     const auto found = is_local ? local_profiles(cluster, nodes, loaded, options, control)

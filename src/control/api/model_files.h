@@ -23,18 +23,15 @@ struct ModelFiles {
   std::map<Sha256, Content> contents;
 };
 
-// kSynthetic has the sizes of the loaded model's sample, and of its values only the `constants` of model.yaml.
-enum class ProfileSample : std::uint8_t { kGiven, kSynthetic };
+// The sample that nodes measure: a synthetic one, with the `constants` of model.yaml. Errors of reading.
+Result<std::vector<Tensor>> profiled_sample(const ModelArguments& arguments, const LoadedModel& loaded);
 
-// Reads the files that `arguments` name once more; `loaded` is what became of them. Errors of reading.
+// With that sample. Reads the files that `arguments` name once more; `loaded` is what became of them. Errors of reading.
 // REQUIRES: none of them was standard input.
-Result<ModelFiles> model_files(const ModelArguments& arguments, const LoadedModel& loaded, ProfileSample sample);
+Result<ModelFiles> model_files(const ModelArguments& arguments, const LoadedModel& loaded);
 
 // Some blocks as a model of their own, with those of `values` that they read.
 Result<ModelFiles> piece_files(const LoadedModel& loaded, std::uint32_t first_block, std::uint32_t last_block,
                                const std::vector<Tensor>& values);
-
-// Replaces the values by ones that reveal nothing of them.
-void make_synthetic(Tensor& tensor);
 
 }  // namespace tideline

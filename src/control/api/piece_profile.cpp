@@ -31,26 +31,24 @@ ProfilePieces small_blocks(const Chain& chain, const Profile& profile) {
 
 bool is_out_of_memory(const Error& error) { return error.reason == ErrorReason::kMemoryLimit; }
 
-Result<std::vector<Tensor>> PieceProfiler::piece_inputs(const ProfilePieces& pieces, ProfileSample sample) const {
+Result<std::vector<Tensor>> PieceProfiler::piece_inputs(const ProfilePieces& pieces) const {
   const Chain& chain = loaded_.chain;
   SegmentBench steps(*loaded_.engine, loaded_.model, chain, &cancel_);
-  steps.set_sample(loaded_.sample);
+  TIDELINE_TRY(const std::vector<Tensor> sample, profiled_sample(arguments_, loaded_));
+  steps.set_sample(sample);
   for (std::uint32_t k = 0; k < chain.input_cut(); ++k) TIDELINE_CHECK_OK(steps.advance({k, k}));
   TIDELINE_TRY(const std::vector<const Tensor*> given, steps.cut_values(chain.input_cut()));
   std::vector<Tensor> inputs;
-  for (const Tensor* input : given) {
-    inputs.push_back({input->spec, Buffer::copy_of(input->data.span())});
-    if (sample == ProfileSample::kSynthetic) make_synthetic(inputs.back());
-  }
+  for (const Tensor* input : given) inputs.push_back({input->spec, Buffer::copy_of(input->data.span())});
   std::set<std::string> names;
   for (const SegmentRange range : pieces.ranges)
     for (const TensorSpec& spec : chain.cuts[range.first].tensors) names.insert(spec.name);
   return tensor_values(*loaded_.engine, loaded_.model, views_of(inputs), std::move(names), {.cancel = &cancel_});
 }
 
-Result<const PieceProfiler::Local*> PieceProfiler::measure_locally(const ProfilePieces& pieces, ProfileSample sample) {
+Result<const PieceProfiler::Local*> PieceProfiler::measure_locally(const ProfilePieces& pieces) {
   const std::lock_guard lock(mutex_);
-  const std::pair key(pieces.ranges, sample);
+  const std::vector<SegmentRange>& key = pieces.ranges;
   if (!local_.contains(key)) {
     Local local;
     const MeasureOptions options{.time = kShortProfileTime, .cancel = &cancel_};
@@ -60,17 +58,17 @@ Result<const PieceProfiler::Local*> PieceProfiler::measure_locally(const Profile
                            : measure_pieces(*loaded_.engine, loaded_.model, loaded_.chain, loaded_.sample, pieces, options));
     local.profile.accuracy = loaded_.accuracy.value_or(1);
     local.profile.is_short = false;
-    TIDELINE_TRY(local.values, piece_inputs(pieces, sample));
+    TIDELINE_TRY(local.values, piece_inputs(pieces));
     local_.emplace(key, std::move(local));
   }
   return &local_.at(key);
 }
 
-Result<Profile> PieceProfiler::measure(Bytes memory, ProfileSample sample, const MeasureOnNode& on_node,
+Result<Profile> PieceProfiler::measure(Bytes memory, const MeasureOnNode& on_node,
                                        const std::function<Result<Profile>()>& finer) {
   const Graph& graph = loaded_.model.graph();
   const ProfilePieces pieces = profile_pieces(graph, loaded_.chain, memory);
-  TIDELINE_TRY(const Local* const local, measure_locally(pieces, sample));
+  TIDELINE_TRY(const Local* const local, measure_locally(pieces));
   std::map<std::uint32_t, Millis> measured;
   Millis here(0), there(0);
   Profile remote;
@@ -89,7 +87,7 @@ Result<Profile> PieceProfiler::measure(Bytes memory, ProfileSample sample, const
   for (const SegmentRange range : pieces.ranges) TIDELINE_CHECK_OK(try_piece(range, local->values));
   if (measured.empty()) {
     const ProfilePieces singles = small_blocks(loaded_.chain, local->profile);
-    TIDELINE_TRY(const std::vector<Tensor> values, piece_inputs(singles, sample));
+    TIDELINE_TRY(const std::vector<Tensor> values, piece_inputs(singles));
     for (const SegmentRange range : singles.ranges) TIDELINE_CHECK_OK(try_piece(range, values));
   }
   if (measured.empty() && finer) {

@@ -23,6 +23,7 @@
 #include "planning/choose/choose_again.h"
 #include "planning/choose/lossy_options.h"
 #include "planning/choose/saved_plan.h"
+#include "planning/choose/source_policy.h"
 #include "planning/choose/standby_plan.h"
 #include "planning/cluster/this_machine.h"
 #include "planning/task/rules.h"

@@ -34,6 +34,7 @@
 #include "planning/choose/inherited_profile.h"
 #include "planning/choose/measure_model.h"
 #include "planning/choose/profile_file.h"
+#include "planning/choose/sample_effect.h"
 #include "planning/choose/tile_offer.h"
 #include "planning/profile/core_speeds.h"
 #include "planning/profile/host_load.h"
@@ -57,6 +58,8 @@ constexpr std::chrono::milliseconds kReport{20};
 constexpr std::chrono::minutes kProvisionalLife{1};
 constexpr Millis kSpeedsWaitMin{3000};
 constexpr double kSpeedsWaitRuns = 20;
+// Of the time of a profile, what the errors of the usual codecs may take here, as on a node.
+constexpr double kCodecAnswersShare = 0.15;
 // Hosts that are asked at the same time.
 constexpr std::size_t kHostsAtOnce = 32;
 
@@ -142,11 +145,6 @@ class Asking {
   }
 
  private:
-  struct LazyFiles {
-    std::once_flag read;
-    Result<ModelFiles> files = ModelFiles{};
-  };
-
   const Node& node(std::size_t i) const { return cluster_.nodes[nodes_[i]]; }
 
   void report(const Control& control) {
@@ -304,12 +302,6 @@ class Asking {
     TIDELINE_TRY(const auto own, client_.peer(nodes_[i], patience));
     return own->profile(question, patience);
   }
-  ProfileSample sample_for(std::size_t i) const {
-    // The nodes that forward to a source would see its sample too.
-    const bool is_forwarded = is_direct_[i] == 0 && options_.policy.kept_blocks > 0;
-    return options_.policy.allows_sample(loaded_.chain, nodes_[i]) && !is_forwarded ? ProfileSample::kGiven
-                                                                                    : ProfileSample::kSynthetic;
-  }
 
   Error defer(std::size_t i) {
     found_[i].is_deferred = true;
@@ -335,11 +327,9 @@ class Asking {
         most != options_.upload_time_max.end() && most->second == Millis(0))
       return defer(i);
     // Only now: most calls find all profiles cached, or the node offline.
-    const ProfileSample sample = sample_for(i);
-    LazyFiles& lazy = sample == ProfileSample::kGiven ? given_ : synthetic_;
-    std::call_once(lazy.read, [&] { lazy.files = model_files(arguments_, loaded_, sample); });
-    if (!lazy.files) return lazy.files.error();
-    return start(i, *lazy.files, time);
+    std::call_once(files_read_, [&] { files_ = model_files(arguments_, loaded_); });
+    if (!files_) return files_.error();
+    return start(i, *files_, time);
   }
 
   Result<Peer::Measured> start(std::size_t i, const ModelFiles& files, Millis time) {
@@ -355,7 +345,9 @@ class Asking {
     TIDELINE_TRY(Peer::Measured part, start(i, time));
     auto whole = finish(i, cache, std::move(part), time <= kShortProfileTime);
     if (!whole && is_out_of_memory(whole.error())) return measure_in_pieces(i, cache);
-    return whole;
+    if (whole || arguments_.values.empty() || whole.error().code == ErrorCode::kCancelled || is_offline(whole.error()))
+      return whole;
+    return with_fix(whole.error(), "nodes measure synthetic inputs, so put any setting that the model needs under `constants`");
   }
 
   Result<SiteProfile> measure_in_pieces(std::size_t i, const ProfileCache& cache) {
@@ -371,9 +363,9 @@ class Asking {
       wider.cut_width = kFinerCutWidth;
       wider.known_chains.clear();
       TIDELINE_TRY(const LoadedModel model, load_camera_model(wider, {.cancel = cancel_}));
-      return PieceProfiler(model, cancel_).measure(memory_of(i), sample_for(i), on_node);
+      return PieceProfiler(wider, model, cancel_).measure(memory_of(i), on_node);
     };
-    TIDELINE_TRY(Profile profile, pieces_.measure(memory_of(i), sample_for(i), on_node, finer));
+    TIDELINE_TRY(Profile profile, pieces_.measure(memory_of(i), on_node, finer));
     add_reach(loaded_, profile);
     TIDELINE_TRY(ProfileCache::Entry entry, cache.store(kinds_[i], profile, options_.anew));
     return site_profile(std::move(entry), true);
@@ -406,8 +398,7 @@ class Asking {
   Result<SiteProfile> finish(std::size_t i, const ProfileCache& cache, Peer::Measured part, bool is_short) {
     TIDELINE_TRY(const std::string text, fetch(i, std::move(part), is_short ? kAskAgainShort : kAskAgain));
     auto profile = parse_profile(text, node(i).name);
-    if (profile && (sample_for(i) == ProfileSample::kSynthetic || profile->model_sha256 == loaded_.model.sha256()))
-      identify_with_model(*profile);
+    if (profile) identify_with_model(*profile);
     if (!profile || !cache.is_of_model(*profile))
       return Error{ErrorCode::kCorrupt,
                    fmt::format("node '{}' profiled a different model than {}{}", node(i).name, loaded_.model.graph().name,
@@ -415,6 +406,8 @@ class Asking {
                    ErrorReason::kBadReply, node(i).name};
     add_reach(loaded_, *profile);
     profile->is_short = is_short;
+    TIDELINE_TRY(const std::vector<Tensor> synthetic, profiled_sample(arguments_, loaded_));
+    TIDELINE_CHECK_OK(effect_.apply(synthetic, *profile));
     if (const auto cached = profile->speeds ? cache.find(kinds_[i]) : std::nullopt)
       if (const auto stored = read_profile_file(cached->file); stored && stored->speeds && !options_.anew)
         profile->speeds = updated(*stored->speeds, *profile->speeds);
@@ -494,9 +487,11 @@ class Asking {
   const SiteProfileOptions& options_;
   const CancelToken& cancel_;
   ClusterClient client_;
-  PieceProfiler pieces_{loaded_, cancel_};
-  LazyFiles given_;
-  LazyFiles synthetic_;
+  PieceProfiler pieces_{arguments_, loaded_, cancel_};
+  SampleEffect effect_{loaded_, codecs_to_measure(options_.codecs).empty() ? kCodecAnswersShare* options_.time : Millis(-1),
+                       cancel_};
+  std::once_flag files_read_;
+  Result<ModelFiles> files_ = ModelFiles{};
   std::vector<std::vector<std::size_t>> hosts_;  // places in `nodes`
   std::vector<char> is_direct_;                  // each written by one thread; so are those of the next four
   std::vector<char> is_silent_;

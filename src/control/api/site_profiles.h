@@ -1,7 +1,7 @@
 // Profiles that nobody measured by hand: the nodes of a cluster measure a model themselves when they are asked, and what they say
 // is kept in a folder beside the cluster file, under names made of what the times depend on: the model as it is cut, the size
 // of its image, the node, and its machine, engine and threads. Whatever changes, the next question finds no file and has it
-// measured again.
+// measured again. No node gets the sample (planning/choose/sample_effect.h).
 //
 //   const SiteProfileOptions options{.folder = "site.yaml.profiles"};
 //   TIDELINE_TRY(const auto found, site_profiles(cluster, {0, 2}, arguments, loaded, *tcp, options, control));
@@ -16,7 +16,6 @@
 #include "core/base/error_kinds.h"
 #include "models/load/load.h"
 #include "net/transport/transport.h"
-#include "planning/choose/source_policy.h"
 #include "planning/cluster/cluster.h"
 
 namespace tideline {
@@ -29,7 +28,6 @@ struct SiteProfileOptions {
   // Without a full profile, return a short one (planning/profile/short_profile.h) instead of waiting. Once a short one is cached,
   // the next call has the node start the full measurement, and a later call collects it. Not with `anew`.
   bool may_be_short = false;
-  SourcePolicy policy = {};  // which nodes may get the sample
   // Nodes for which the caller does not wait longer than this to upload the model.
   std::map<std::size_t, Millis> upload_time_max = {};
 };

@@ -68,11 +68,6 @@ std::set<std::size_t> PlanCosts::measure_for(FleetTask task) {
     }
     if (pending.missing_nodes.empty() && pending.short_nodes.empty()) continue;
     if (std::ranges::count(pending.options.codecs, task.codec) == 0) pending.options.codecs.push_back(task.codec);
-    Fleet with_task = fleet_;
-    FleetTask& added = with_task.tasks.emplace_back(task);
-    // Whether crops may leave their source depends on the first task, which is not known here.
-    if (task.frames.kind == FrameOrigin::Kind::kCrops) added.keep_on_source = std::max(added.keep_on_source, 1U);
-    pending.options.policy = sample_policy_of(with_task, model);
     (void)add_refiner({std::move(pending)}).start();
   }
   return awaited;

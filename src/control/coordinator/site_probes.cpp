@@ -5,6 +5,7 @@
 
 #include "core/base/guard.h"
 #include "core/tensor/lists.h"
+#include "models/load/synthetic_sample.h"
 #include "net/client/client.h"
 #include "net/health/link_prober.h"
 #include "runtime/adapt/model_replanner.h"
@@ -110,10 +111,11 @@ void SiteProbes::run_trial(const NodeTrial& trial) {
   Cluster cluster = cluster_;
   cluster.source = static_cast<NodeId>(trial.source);
   ClusterClient client(transport_, cluster, kEchoTimeout);
-  if (!client.deploy(trial.loaded->model, trial.loaded->chain, trial.plan, stop_, {})) return;
+  const auto request = synthetic_request(*trial.loaded);
+  if (!request || !client.deploy(trial.loaded->model, trial.loaded->chain, trial.plan, stop_, {})) return;
   std::optional<Millis> least;
   for (int run = 0; run < kTrialRuns; ++run) {
-    const auto answer = client.run(views_of(trial.loaded->sample), {.cancel = stop_});
+    const auto answer = client.run(views_of(*request), {.cancel = stop_});
     if (!answer) break;
     for (const StageReport& stage : answer->stages)
       if (stage.node == cluster.nodes[trial.node].name && stage.compute > Millis(0))

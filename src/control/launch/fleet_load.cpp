@@ -114,7 +114,6 @@ Status confirm_named_profiles(const TaskCaller& caller, const Fleet& fleet, std:
                                {.folder = profiles_folder(fleet.cluster_file),
                                 .time = duration,
                                 .codecs = {needs.codecs.begin(), needs.codecs.end()},
-                                .policy = sample_policy_of(fleet, model),
                                 .upload_time_max = upload_times_max(fleet, model, weight_bytes_of(loaded))});
   };
   for (const auto& [file, nodes] : users) {

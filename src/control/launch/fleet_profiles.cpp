@@ -111,8 +111,7 @@ Result<AddedProfiles> add_missing_profiles(const TaskCaller& caller, Fleet& flee
     const SiteProfileOptions options{.folder = folder,
                                      .time = Millis{seconds * 1e3},
                                      .codecs = {missing.codecs.begin(), missing.codecs.end()},
-                                     .may_be_short = is_start && seconds > kWaitedSecondsMax && !model.is_private,
-                                     .policy = sample_policy_of(fleet, m)};
+                                     .may_be_short = is_start && seconds > kWaitedSecondsMax && !model.is_private};
     const bool may_measure_later = is_start && !model.is_private;
     if (missing.needed.empty()) {
       if (may_measure_later) added.pending.push_back({.model = m, .options = options});

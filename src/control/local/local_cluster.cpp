@@ -12,6 +12,7 @@
 #include "core/base/log_level.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
+#include "core/platform/child_environment.h"
 #include "core/platform/files.h"
 
 namespace tideline {
@@ -99,6 +100,8 @@ Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
   ProcessOptions process;
   process.pipe_output = true;
   process.pipe_input = options.is_traced;
+  // The addresses and commands in these files may use any variable.
+  if (options.cameras.empty() && options.sinks.empty()) process.environment = node_environment();
   if (namespaces_) process.words = namespaces_->enter(i);
   const std::string listen =
       namespaces_ ? fmt::format("0.0.0.0:{}", kNamespacePort) : fmt::format("127.0.0.1:{}", is_restart ? node.port : 0);

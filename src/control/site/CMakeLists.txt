@@ -3,5 +3,5 @@ tideline_library(site ONCE
   SOURCES folder.cpp folder_edit.cpp host.cpp invitation_ledger.cpp invitations.cpp members.cpp owner.cpp reception.cpp start_options.cpp
           yaml_lists.cpp
   DEPENDS tideline_base tideline_cluster tideline_fleet tideline_platform
-  PRIVATE tideline_authority tideline_client tideline_health tideline_local tideline_transport tideline_yaml_edit
+  PRIVATE tideline_authority tideline_camera tideline_client tideline_health tideline_local tideline_transport tideline_yaml_edit
           fmt::fmt nlohmann_json::nlohmann_json)

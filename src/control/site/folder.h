@@ -17,6 +17,7 @@ inline constexpr const char* kClusterFile = "cluster.yaml";
 inline constexpr const char* kSecretsFile = "secrets.env";
 // Written by `watch --phone`. Unlike another login file, it guards only the dashboard.
 inline constexpr const char* kPhoneLoginFile = "secrets/phone-login";
+inline constexpr const char* kCameraKeysFolder = "camera-keys";
 inline constexpr const char* kTrustFolder = "trust";
 inline constexpr const char* kAuthorityFolder = "trust/authority";
 inline constexpr const char* kCoordinatorTrust = "trust/coordinator";

@@ -21,6 +21,7 @@
 #include "net/transport/transport.h"
 #include "planning/cost/node_speeds.h"
 #include "planning/fleet/fleet_loader.h"
+#include "runtime/camera/known_keys.h"
 
 namespace tideline::site {
 namespace {
@@ -79,7 +80,7 @@ Result<std::unique_ptr<Host>> Host::open(const std::string& fleet_file, std::sha
   if (!folder) return host;
   TIDELINE_TRY(host->settings_, read_settings(*folder));
   TIDELINE_CHECK_OK(host->read_variables());
-  TIDELINE_CHECK_OK(export_stored_variables());
+  camera::remember_keys_in(path_in(*folder, kCameraKeysFolder));
   if (host->credentials_) {
     host->settings_.own_node.clear();
   } else if (has(*folder, kCoordinatorTrust)) {

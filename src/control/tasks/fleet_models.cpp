@@ -16,17 +16,6 @@
 #include "planning/task/options.h"
 
 namespace tideline::fleet {
-namespace {
-
-bool keeps_input(const Fleet& fleet, const FleetTask& task) {
-  if (task.keep_on_source > 0 || task.parties) return true;
-  if (task.frames.kind != FrameOrigin::Kind::kCrops) return false;
-  // The crops of a model with noise stay too, but through the second task's pin.
-  const auto first = std::ranges::find(fleet.tasks, task.frames.text, &FleetTask::name);
-  return first != fleet.tasks.end() && fleet.models[first->model].features.has(Feature::kNoise);
-}
-
-}  // namespace
 
 Error in_model_files(Error error, const FleetModel& model) {
   const auto is_missing = [](const std::string& path) {
@@ -120,17 +109,6 @@ Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const Loaded
   const bool has_data = task.frames.kind != FrameOrigin::Kind::kModel || !model.input.empty() || model.is_live;
   const Status checked = has_data && task.devices.empty() ? check_real_inputs(loaded) : Status();
   return checked ? checked : with_context(checked.error(), fmt::format("task '{}'", task.name));
-}
-
-SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model) {
-  SourcePolicy policy;
-  for (const FleetTask& task : fleet.tasks) {
-    if (!keeps_input(fleet, task) || full_model_of(fleet, task.model) != full_model_of(fleet, model)) continue;
-    if (policy.kept_blocks == 0) policy.sources = {task.sources.front().node};
-    if (task.sources.size() > 1 || policy.sources != std::vector{task.sources.front().node}) policy.sources.clear();
-    policy.kept_blocks = std::max({policy.kept_blocks, task.keep_on_source, 1U});
-  }
-  return policy;
 }
 
 Status check_leakage_file(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded) {

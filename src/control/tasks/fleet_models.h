@@ -8,7 +8,6 @@
 #include "core/base/control.h"
 #include "core/base/result.h"
 #include "models/load/load.h"
-#include "planning/choose/source_policy.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/profiles.h"
 
@@ -31,9 +30,6 @@ Result<LoadedModel> load_model_of(const Fleet& fleet, std::size_t number, const 
 // LoadedModel::variants of an element refers to other elements, so the vector may be moved, but must keep them all.
 Result<std::vector<LoadedModel>> load_models(const Fleet& fleet, const FleetProfiles& profiles, const Control& control,
                                              std::vector<std::optional<LoadedModel>> loaded = {});
-
-// The sample of a model may be of any of its tasks, so it goes only where all of them allow it.
-SourcePolicy sample_policy_of(const Fleet& fleet, std::size_t model);
 
 // kInvalidArgument if the task limits leakage, and its measurement is not of the loaded model.
 Status check_leakage_file(const Fleet& fleet, const FleetTask& task, const LoadedModel& loaded);

@@ -15,6 +15,7 @@
 #include "core/base/log.h"
 #include "models/load/compare.h"
 #include "models/load/inputs.h"
+#include "models/load/synthetic_sample.h"
 #include "models/load/variants.h"
 #include "models/load/verdict.h"
 #include "planning/choose/gated_exits.h"
@@ -89,6 +90,16 @@ void share_link(wire::Share& share, double bytes_per_s, double total_bytes_per_s
 
 Nanos timeout_of(const FleetTask& task) { return std::chrono::duration_cast<Nanos>(task.deadline) + kGrace; }
 
+// The model's inputs may be frames of another task, which keeps them. They serve only a task that sends them anyway, and one
+// whose nodes get nothing but secret shares, and whose range a synthetic window may exceed.
+std::optional<InferRequest> warm_up_of(const FleetTask& task, const ModelInputs& inputs) {
+  if (task.parties || (task.frames.kind == FrameOrigin::Kind::kModel && !inputs.frames))
+    return InferRequest{.inputs = borrow_inputs(inputs.values.front()), .timeout = timeout_of(task)};
+  auto synthetic = synthetic_request(*inputs.loaded);
+  if (!synthetic) return std::nullopt;
+  return InferRequest{.inputs = share_inputs(std::move(*synthetic)), .timeout = timeout_of(task)};
+}
+
 TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, bool fails_over, std::shared_ptr<TilePool> tiles,
                              std::shared_ptr<LossCheck> loss_check, std::function<void()> on_shortfall, TaskAccount account) {
   Features source;
@@ -109,7 +120,7 @@ TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, b
                     .loss_check = std::move(loss_check),
                     .account = std::move(account)},
           .dispatch = std::move(dispatching),
-          .warm_up = InferRequest{.inputs = borrow_inputs(inputs.values.front()), .timeout = timeout_of(task)}};
+          .warm_up = warm_up_of(task, inputs)};
 }
 
 // Of a folder of inputs, in one line: "door: 1 of 9 files was left out: ..".

@@ -128,6 +128,36 @@ struct Client::Transfer {
     set(CURLOPT_SSL_CIPHER_LIST, "DEFAULT:@SECLEVEL=0");
   }
 
+  void set_server_check(const Settings& settings, const Request& request) {
+    accepts_server = settings.accepts_server;
+    origin = parse_url(request.url);
+    set(CURLOPT_CERTINFO, 1L);
+    // Only a full handshake shows the certificates.
+    set(CURLOPT_FORBID_REUSE, 1L);
+    set(CURLOPT_SSL_SESSIONID_CACHE, 0L);
+    set(CURLOPT_PREREQFUNCTION, on_connected);
+    set(CURLOPT_PREREQDATA, static_cast<void*>(this));
+  }
+
+  bool is_server_accepted() const {
+    const char* const url = get<char*>(CURLINFO_EFFECTIVE_URL);
+    if (const auto reached = parse_url(url == nullptr ? "" : url); reached && origin && !reached->has_origin_of(*origin))
+      return true;
+    constexpr std::string_view kField = "Cert:";
+    std::vector<std::string> chain;
+    const curl_certinfo* const info = get<curl_certinfo*>(CURLINFO_CERTINFO);
+    for (int i = 0; info != nullptr && i < info->num_of_certs; ++i)
+      for (const curl_slist* field = info->certinfo[i]; field != nullptr; field = field->next)
+        if (const std::string_view text = field->data; text.starts_with(kField)) chain.emplace_back(text.substr(kField.size()));
+    return accepts_server(chain);
+  }
+
+  static int on_connected(void* transfer, char* /*remote*/, char* /*local*/, int /*remote_port*/, int /*local_port*/) {
+    bool is_accepted = false;
+    guarded("checking a server", [&] { is_accepted = static_cast<Transfer*>(transfer)->is_server_accepted(); });
+    return is_accepted ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+  }
+
   void set_request(const Request& request) {
     set(CURLOPT_URL, request.url.c_str());
     if (request.method != "GET") set(CURLOPT_CUSTOMREQUEST, request.method.c_str());
@@ -168,6 +198,8 @@ struct Client::Transfer {
   std::string body;
   bool is_paused = false;
   std::optional<CURLcode> result;
+  std::function<bool(const std::vector<std::string>&)> accepts_server;
+  std::optional<Url> origin;
   const std::unique_ptr<CURL, void (*)(CURL*)> easy{curl_easy_init(), curl_easy_cleanup};  // last: it refers to the others
 };
 
@@ -200,6 +232,7 @@ void Client::start(const Request& request) {
     transfer.set_camera();
   else
     transfer.set_trust(settings_);
+  if (settings_.accepts_server) transfer.set_server_check(settings_, request);
   transfer.set_request(request);
   if (!transfer.result && curl_multi_add_handle(transfer.multi, transfer.easy.get()) != CURLM_OK)
     transfer.result = CURLE_FAILED_INIT;

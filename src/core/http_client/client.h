@@ -35,6 +35,9 @@ struct Settings {
   bool probes_connection = false;  // TCP keep-alive, for responses that are silent for minutes
   // Accepts any certificate and TLS 1.0, answers Basic and Digest challenges, follows redirects, and sends paths as written.
   bool is_camera = false;
+  // Of a camera: called before each request to the origin of Request::url, with the server's certificates as PEM, its own first.
+  // Only that origin gets the password. False ends the transfer before anything is sent.
+  std::function<bool(const std::vector<std::string>& chain)> accepts_server = {};
 };
 
 // Timeouts of 0: none.

@@ -26,7 +26,7 @@ struct StoredVariables {
   std::mutex mutex;
   // Guarded by mutex:
   std::map<std::string, std::string> values;
-  std::set<std::string> exported;  // Their values in the environment are not the user's.
+  std::set<std::string> of_addresses;
 };
 
 StoredVariables& stored_variables() {
@@ -34,16 +34,16 @@ StoredVariables& stored_variables() {
   return variables;
 }
 
-std::string stored_variable(const std::string& name) {
+void note_address_variable(const std::string& name) {
+  // Remote callers submit addresses too. The names that matter are few, and are read first, from files.
+  constexpr std::size_t kNamesMax = 4096;
   StoredVariables& stored = stored_variables();
   const std::lock_guard lock(stored.mutex);
-  const auto found = stored.values.find(name);
-  return found == stored.values.end() ? "" : found->second;
+  if (stored.of_addresses.size() < kNamesMax) stored.of_addresses.insert(name);
 }
 
 Result<std::string> value_of_variable(const std::string& name) {
-  std::string value = user_variable(name);
-  if (value.empty()) value = stored_variable(name);
+  std::string value = variable_value(name).value_or("");
   if (value.empty())
     return Error{ErrorCode::kInvalidArgument, fmt::format("an address uses the environment variable {0}, which is not set "
                                                           "(export {0}=..); a running site reads it from its secrets.env",
@@ -63,22 +63,24 @@ void store_variables(const std::map<std::string, std::string>& values) {
   for (const auto& [name, value] : values) stored.values[name] = value;
 }
 
-Status export_stored_variables() {
-  StoredVariables& stored = stored_variables();
-  const std::lock_guard lock(stored.mutex);
-  for (const auto& [name, value] : stored.values) {
-    if (!stored.exported.contains(name) && std::getenv(name.c_str()) != nullptr) continue;
-    if (::setenv(name.c_str(), value.c_str(), 1) != 0) return Error{ErrorCode::kOverloaded, "out of memory"};
-    stored.exported.insert(name);
-  }
-  return {};
+std::string user_variable(const std::string& name) {
+  const char* const found = std::getenv(name.c_str());
+  return found == nullptr ? "" : found;
 }
 
-std::string user_variable(const std::string& name) {
+std::optional<std::string> variable_value(const std::string& name) {
+  const char* const own = std::getenv(name.c_str());
+  if (own != nullptr && *own != '\0') return own;
   StoredVariables& stored = stored_variables();
   const std::lock_guard lock(stored.mutex);
-  const char* const found = stored.exported.contains(name) ? nullptr : std::getenv(name.c_str());
-  return found == nullptr ? "" : found;
+  if (const auto found = stored.values.find(name); found != stored.values.end()) return found->second;
+  return own == nullptr ? std::nullopt : std::optional<std::string>("");
+}
+
+bool is_address_variable(const std::string& name) {
+  StoredVariables& stored = stored_variables();
+  const std::lock_guard lock(stored.mutex);
+  return stored.of_addresses.contains(name);
 }
 
 Result<std::vector<std::string>> variables_in(std::string_view address) {
@@ -89,7 +91,7 @@ Result<std::vector<std::string>> variables_in(std::string_view address) {
     if (name.empty() || !std::all_of(name.begin(), name.end(), is_variable_character))
       return Error{ErrorCode::kInvalidArgument,
                    "expected ${NAME}, the name of an environment variable, in an address; in a password write ${ as %24{"};
-    names.emplace_back(name);
+    note_address_variable(names.emplace_back(name));
   }
   return names;
 }

@@ -18,6 +18,7 @@ namespace tideline {
 inline bool has_variables(std::string_view address) { return address.find("${") != std::string_view::npos; }
 
 // The names in `address`, without reading the environment. kInvalidArgument for a "${" that begins no ${NAME}.
+// From then on children do not inherit these variables (child_environment.h).
 Result<std::vector<std::string>> variables_in(std::string_view address);
 
 // The address to connect to, normalised by url_of(). Values are percent-encoded as far as their place requires: "p@ss" becomes

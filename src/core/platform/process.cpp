@@ -27,6 +27,7 @@
 #include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/platform/child_environment.h"
 #include "core/platform/open_files.h"
 
 namespace tideline {
@@ -180,7 +181,8 @@ Result<Descriptor> open_input(const std::optional<std::string>& text) {
 }
 
 Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words, bool pipe_output, bool join_errors,
-                                          const Descriptor& errors, const Descriptor& input, bool own_group) {
+                                          const Descriptor& errors, const Descriptor& input, bool own_group,
+                                          const std::optional<std::vector<std::string>>& environment) {
   TIDELINE_TRY(Pipe report, Pipe::make());
   Pipe output;
   if (pipe_output) {
@@ -189,14 +191,19 @@ Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words,
     if (is_reserved_descriptor(output.read.get()))
       return Error{ErrorCode::kOverloaded, "cannot create a pipe: " + open_file_limit_text(), ErrorReason::kOpenFileLimit};
   }
-  std::vector<char*> arguments;
-  for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
-  arguments.push_back(nullptr);
+  const auto pointers_to = [](const std::vector<std::string>& texts) {
+    std::vector<char*> pointers;
+    for (const std::string& text : texts) pointers.push_back(const_cast<char*>(text.c_str()));
+    pointers.push_back(nullptr);
+    return pointers;
+  };
+  const std::vector<char*> arguments = pointers_to(words);
+  const std::vector<char*> variables = environment ? pointers_to(*environment) : std::vector<char*>();
   const Place place{input.get(), output.write.get(), join_errors ? output.write.get() : errors.get(), own_group, ::getpid()};
   TIDELINE_TRY(const pid_t child, fork_into([&] {
                  if (!settle(place)) return;
                  close_sockets_on_exec();
-                 ::execvp(arguments[0], arguments.data());
+                 ::execvpe(arguments[0], arguments.data(), environment ? variables.data() : environ);
                  const int reason = errno;
                  (void)!::write(report.write.get(), &reason, sizeof reason);
                }));
@@ -212,7 +219,7 @@ Result<std::pair<pid_t, Pipe>> start_with(const std::vector<std::string>& words,
 Result<Descriptor> open_errors(const ProcessOptions& options) {
   Descriptor errors;
   if (options.error_file.empty()) return errors;
-  errors.reset(::open(options.error_file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644));
+  errors.reset(::open(options.error_file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (errors) return errors;
   return Error{ErrorCode::kInvalidArgument,
                fmt::format("cannot write to '{}': {}", printable(options.error_file), std::strerror(errno))};
@@ -233,7 +240,8 @@ Result<Process> Process::start(const ProcessOptions& options) {
   } else {
     TIDELINE_TRY(input.read, open_input(options.input));
   }
-  TIDELINE_TRY(auto started, start_with(options.words, options.pipe_output, false, errors, input.read, options.own_group));
+  TIDELINE_TRY(auto started,
+               start_with(options.words, options.pipe_output, false, errors, input.read, options.own_group, options.environment));
   Process process;
   process.id_ = started.first;
   process.input_ = std::move(input.write);
@@ -349,7 +357,7 @@ ProcessEnd Process::end(std::chrono::milliseconds patience) {
 }
 
 Result<std::string> run_program(const std::vector<std::string>& words, SteadyTime deadline) {
-  TIDELINE_TRY(auto started, start_with(words, true, true, Descriptor(), Descriptor(), true));
+  TIDELINE_TRY(auto started, start_with(words, true, true, Descriptor(), Descriptor(), true, helper_environment()));
   auto& [child, output] = started;
   std::string said;
   bool in_time = true;

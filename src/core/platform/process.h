@@ -35,7 +35,8 @@ struct ProcessOptions {
   // What it reads on its standard input, and then the end: for what nobody else may see, as its arguments and its environment can
   // be seen. At most limits::kProcessInputBytesMax. Nothing: ours.
   std::optional<std::string> input;
-  bool pipe_input = false;  // its standard input can be written to instead
+  bool pipe_input = false;                                   // its standard input can be written to instead
+  std::optional<std::vector<std::string>> environment = {};  // NAME=VALUE (child_environment.h). Nothing: ours
 };
 
 // How a process ended.

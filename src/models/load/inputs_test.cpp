@@ -242,7 +242,7 @@ TEST_F(Inputs, RequestsOfOneRunMayDifferInTheSizesThatTheModelLeavesOpen) {
 
   // A node that measures the model is told what stays open, and a profile of one sentence is one of all.
   std::ofstream(root_ / "m.onnx", std::ios::binary) << sentence_model().SerializeAsString();
-  const auto files = model_files({.model = path("m.onnx"), .cut_width = 3, .input = path("in")}, *loaded, ProfileSample::kGiven);
+  const auto files = model_files({.model = path("m.onnx"), .cut_width = 3, .input = path("in")}, *loaded);
   ASSERT_TRUE(files) << files.error().message;
   EXPECT_THAT(files->question.shapes, ElementsAre("ids=1,?", "mask=1,?"));
   const auto there = load(sentence_model(), {.shapes = files->question.shapes,

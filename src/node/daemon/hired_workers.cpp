@@ -9,6 +9,7 @@
 #include "core/base/error_reason.h"
 #include "core/base/log_level.h"
 #include "core/base/text.h"
+#include "core/platform/child_environment.h"
 #include "net/transport/transport.h"
 
 namespace tideline {
@@ -69,7 +70,7 @@ Result<std::unique_ptr<HiredWorkers>> HiredWorkers::start(const NodeOptions& opt
     return Error{ErrorCode::kOverloaded, fmt::format("{} training runs are already active on this node; wait for one to finish",
                                                      limits::kNodeWorkerProcessesMax)};
   }
-  auto process = Process::start({.words = std::move(words), .pipe_output = true});
+  auto process = Process::start({.words = std::move(words), .pipe_output = true, .environment = helper_environment()});
   if (!process) {
     --running;
     return process.error();

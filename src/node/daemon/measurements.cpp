@@ -16,6 +16,7 @@
 #include "core/base/log.h"
 #include "core/base/refusals.h"
 #include "core/base/text.h"
+#include "core/platform/child_environment.h"
 #include "core/platform/files.h"
 #include "core/platform/machine.h"
 #include "core/platform/memory_ceiling.h"
@@ -315,7 +316,8 @@ Result<std::string> Measurements::measure(Job& job) {
   TIDELINE_TRY(Process process,
                Process::start({.words = command_of(job.question, options_.profile_program, folder, engine_, options_),
                                .pipe_output = true,
-                               .error_file = "/dev/null"}));
+                               .error_file = "/dev/null",
+                               .environment = helper_environment()}));
   std::string last_line;
   while (true) {
     const Bytes room = headroom(job, process);

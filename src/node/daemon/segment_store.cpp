@@ -83,6 +83,15 @@ Descriptor open_regular(const std::string& path, int flags) {
   return file;
 }
 
+// A JPEG, a PNG, an array or a recording. No segment or model begins like these.
+bool is_sample_file(const std::string& path) {
+  const Descriptor file = open_regular(path, O_RDONLY);
+  std::string head(12, '\0');
+  if (!file || ::read(file.get(), head.data(), head.size()) < 0) return false;
+  return head.starts_with("\xff\xd8\xff") || head.starts_with("\x89PNG\r\n") || head.starts_with("\x93NUMPY") ||
+         (head.starts_with("RIFF") && head.ends_with("WAVE"));
+}
+
 // A new file of that name, whatever had it before.
 Descriptor create(const std::string& path) {
   ::unlink(path.c_str());
@@ -178,7 +187,22 @@ Result<std::unique_ptr<SegmentStore>> SegmentStore::open(const std::string& fold
   TIDELINE_CHECK_OK(make_folders(folder));
   std::unique_ptr<SegmentStore> store(new SegmentStore(folder, bytes_max, quota.value_or(default_quota(bytes_max)), clock));
   store->find_orphans();
+  store->drop_samples();
   return store;
+}
+
+void SegmentStore::drop_samples() {
+  const bool is_alone = users_ && ::flock(users_.get(), LOCK_EX | LOCK_NB) == 0;
+  if (users_) ::flock(users_.get(), LOCK_SH);
+  if (!is_alone) return;
+  for (const auto& partial : std::vector(partials_))
+    if (is_sample_file(partial->path)) drop(partial);
+  for (const std::string& name : list_files(folder_).value_or(std::vector<std::string>())) {
+    const auto hash = parse_sha256(fs::path(name).stem().native());
+    if (!hash || !is_sample_file(path(*hash)) || ::unlink(path(*hash).c_str()) != 0) continue;
+    owners_.set(*hash, {});
+    lists_.remove(path(*hash));
+  }
 }
 
 void SegmentStore::find_orphans() {

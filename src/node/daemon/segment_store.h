@@ -104,6 +104,8 @@ class SegmentStore {
   Status list_as_public(const Sha256& hash);
   // These REQUIRE mutex_.
   void find_orphans();
+  // Deletes the inputs of earlier profiles, which up to 1.3.0 were real frames, unless another store uses the folder.
+  void drop_samples();
   void drop_expired();
   std::shared_ptr<Partial> find(const wire::SessionId& session, const std::string& owner, const Sha256& hash);
   // Of the owner's whole segments.

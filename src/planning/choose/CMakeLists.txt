@@ -4,7 +4,7 @@ tideline_library(choose ONCE
           image_cost.cpp leakage_limit.cpp lossy_options.cpp profile_file.cpp refused_video.cpp source_policy.cpp
           manual_codecs.cpp measure_model.cpp node_caches.cpp op_cuts.cpp plan_inputs.cpp plan_json.cpp plan_words.cpp read_inputs.cpp
           codec_errors.cpp inherited_profile.cpp layer_text.cpp named_profiles.cpp plan_speeds.cpp saved_plan.cpp standby_plan.cpp
-          neuron_offer.cpp other_cuts.cpp source_node.cpp strip_offer.cpp tile_demand.cpp tile_offer.cpp tile_shape.cpp
+          neuron_offer.cpp other_cuts.cpp sample_effect.cpp source_node.cpp strip_offer.cpp tile_demand.cpp tile_offer.cpp tile_shape.cpp
           tiled_choice.cpp
   DEPENDS tideline_base tideline_cluster tideline_codec tideline_cost tideline_load tideline_measure tideline_model
           tideline_plan tideline_planner tideline_platform tideline_profile tideline_tiles

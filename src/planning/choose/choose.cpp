@@ -30,6 +30,7 @@
 #include "planning/choose/plan_speeds.h"
 #include "planning/choose/saved_plan.h"
 #include "planning/choose/source_node.h"
+#include "planning/choose/source_policy.h"
 #include "planning/choose/tiled_choice.h"
 #include "planning/plan/program.h"
 #include "planning/plan/tiling.h"
@@ -475,10 +476,7 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
   answer.question = choice.question;
   TIDELINE_TRY(const ResultTo result_to, result_to_in(cluster, choice.result_to.empty() ? cluster.result_to : choice.result_to));
   PlanInputArguments restricted = arguments;
-  if (keeps_input(choice)) {
-    TIDELINE_CHECK_OK(check_source_is_meant(cluster));
-    restricted.policy = {.kept_blocks = 1, .sources = {static_cast<std::size_t>(cluster.source)}};
-  }
+  if (keeps_input(choice)) TIDELINE_CHECK_OK(check_source_is_meant(cluster));
   const bool chooses_codecs = choice.question.tolerance > 0.0 && !choice.is_given() && choice.codecs.empty();
   if (chooses_codecs) restricted.codecs.insert(restricted.codecs.end(), measured_codecs().begin(), measured_codecs().end());
   TIDELINE_TRY(answer.inputs, load_plan_inputs(cluster, restricted, loaded, control));

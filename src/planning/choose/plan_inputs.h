@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "models/load/load.h"
-#include "planning/choose/source_policy.h"
 #include "planning/cluster/cluster.h"
 #include "planning/cost/cost.h"
 #include "planning/profile/host_factor.h"
@@ -37,7 +36,6 @@ struct PlanInputArguments {
   bool compares_host = false;
   // Also profile the variants of model.yaml that have at least this accuracy, into Profile::variants. Nothing: none of them.
   std::optional<double> variants_from = {};
-  SourcePolicy policy = {};  // for `find_profiles`; prepare_plan() sets it
 };
 
 struct PlanInputs {

@@ -6,10 +6,6 @@
 
 namespace tideline {
 
-bool SourcePolicy::allows_sample(const Chain& chain, std::size_t node) const {
-  return !chain.noise && (kept_blocks == 0 || std::ranges::find(sources, node) != sources.end());
-}
-
 Status SourcePolicy::check_plan(const Plan& plan, const Cluster& cluster, const Chain& chain) const {
   if (kept_blocks == 0) return {};
   const std::string& source = cluster.nodes[static_cast<std::size_t>(cluster.source)].name;

@@ -1,8 +1,8 @@
 // SourcePolicy: what may leave the source of a model's requests. A value.
 //
 // `--keep-on-source`, `--limit leakage` and `noise` all become a number of leading blocks that run on the source. Planners use
-// that number to avoid plans. Whoever sends bytes checks it again: before a plan is installed, standby plans included, and before
-// a node gets a profiling sample. docs/internals/source-policy.md lists the senders.
+// that number to avoid plans. Whoever sends bytes checks it again before a plan is installed, standby plans included.
+// docs/internals/source-policy.md lists the senders.
 #pragma once
 
 #include <cstddef>
@@ -18,11 +18,8 @@
 namespace tideline {
 
 struct SourcePolicy {
-  std::uint32_t kept_blocks = 0;          // 0: the input may leave, unless the model has noise. 1 while the number is not known
-  std::vector<std::size_t> sources = {};  // nodes of the cluster that see the input anyway
+  std::uint32_t kept_blocks = 0;  // 0: the input may leave, unless the model has noise
 
-  // Whether that node of the cluster may get the user's sample. The others get a synthetic one.
-  bool allows_sample(const Chain& chain, std::size_t node) const;
   // kInvalidArgument if anything leaves the cluster's source before the kept blocks have run. `chain`: what the plan runs.
   // An exit that branches off earlier runs its head on the source, and a variant with fewer blocks stays there whole.
   Status check_plan(const Plan& plan, const Cluster& cluster, const Chain& chain) const;

@@ -28,12 +28,14 @@
 #include "core/base/text.h"
 #include "core/endpoints/camera_limits.h"
 #include "core/endpoints/hwaccel.h"
+#include "core/platform/child_environment.h"
 #include "core/platform/environment.h"
 #include "core/platform/open_files.h"
 #include "core/platform/process.h"
 #include "runtime/camera/camera_link.h"
 #include "runtime/camera/frame_format.h"
 #include "runtime/camera/frame_scale.h"
+#include "runtime/camera/known_keys.h"
 #include "runtime/camera/login_retry.h"
 #include "runtime/camera/program.h"
 #include "runtime/camera/video_group.h"
@@ -270,11 +272,15 @@ class Camera::Reader {
 
   // One life of the program.
   void read() {
-    auto child = Process::start({.words = {program_}, .pipe_output = true, .input = {}, .pipe_input = true});
+    const auto key = key_file_ ? key_file_->read() : std::optional<Sha256>();
+    if (!key) return fail(key.error().message);
+    auto child = Process::start(
+        {.words = {program_}, .pipe_output = true, .input = {}, .pipe_input = true, .environment = helper_environment()});
     if (!child) return fail(child.error().message);
     ::fcntl(child->input(), F_SETFL, O_NONBLOCK);
     ::fcntl(child->output(), F_SETPIPE_SZ, kFramePipeBytes);
-    life_ = {.child = child->id(), .unsent = settings_text(settings_) + '\n'};
+    life_ = {.child = child->id(),
+             .unsent = settings_text(settings_) + '\n' + key_rule_text({key_file_.has_value(), *key}) + '\n'};
     MessageReader reader;
     for (SteadyTime heard = std::chrono::steady_clock::now(); !has_stopped_; report_change()) {
       send_demand(child->input());
@@ -309,6 +315,13 @@ class Camera::Reader {
       if (!*message) continue;
       const Message::Kind kind = (*message)->kind;
       if (kind == Message::Kind::kTrouble && (*message)->number == Message::kLogin) return fail_login((*message)->bytes);
+      if (kind == Message::Kind::kKey || kind == Message::Kind::kOtherKey) {
+        const auto seen = parse_sha256((*message)->bytes);
+        if (!seen || !key_file_) return fail("the camera process sent an invalid message");
+        if (kind == Message::Kind::kOtherKey) return fail_key(*seen);
+        key_file_->trust(*seen);
+        continue;
+      }
       if (kind != Message::Kind::kSound)
         take_in(std::move(**message));
       else if (const Status taken = take_sound(**message); !taken)
@@ -421,6 +434,8 @@ class Camera::Reader {
       case Message::Kind::kNote:
       case Message::Kind::kSound:
       case Message::Kind::kCoded:
+      case Message::Kind::kKey:
+      case Message::Kind::kOtherKey:
       case Message::Kind::kWaiting: return;
       case Message::Kind::kEnd: state_.has_ended = true; break;
     }
@@ -431,6 +446,13 @@ class Camera::Reader {
     const std::lock_guard lock(mutex_);
     state_.is_refused = true;
     health_.failed(std::string(why));
+  }
+
+  // Logged here, because an outage is logged only once, and often begins while the camera restarts.
+  void fail_key(const Sha256& offered) {
+    const std::string why = key_file_->refuse(offered);
+    if (std::exchange(refused_key_, offered) != offered) log(LogLevel::kWarning, fmt::format("{}: {}", shown_, why));
+    fail(why);
   }
 
   void fail_login(std::string_view why) {
@@ -471,7 +493,9 @@ class Camera::Reader {
   std::function<void()> observer_;  // constant once has_observer_ is set
   std::atomic<bool> has_observer_ = false;
   SoundListener* listener_ = nullptr;
-  bool has_stopped_ = false;  // of the thread alone, as the next three
+  bool has_stopped_ = false;  // of the thread alone, as the next five
+  std::optional<KeyFile> key_file_ = KeyFile::of(settings_.address);
+  std::optional<Sha256> refused_key_;
   std::optional<SteadyTime> last_sound_;
   Life life_;
   bool was_away_ = false;

@@ -26,6 +26,8 @@ std::uint64_t bytes_max(Message::Kind kind) {
     case Message::Kind::kBetween: return limits::kImageFileBytesMax;
     case Message::Kind::kHead:
     case Message::Kind::kNote:
+    case Message::Kind::kKey:
+    case Message::Kind::kOtherKey:
     case Message::Kind::kDamage:
     case Message::Kind::kTrouble: return limits::kCameraSentenceBytesMax;
     case Message::Kind::kCoded: return limits::kImageFileBytesMax;
@@ -90,6 +92,14 @@ Result<CameraSettings> parse_settings(std::string_view text) {
   return settings;
 }
 
+std::string key_rule_text(const KeyRule& rule) { return !rule.is_checked ? "any" : rule.known ? rule.known->hex() : "first"; }
+
+Result<KeyRule> parse_key_rule(std::string_view text) {
+  if (text == "any" || text == "first") return KeyRule{.is_checked = text == "first"};
+  TIDELINE_TRY(const Sha256 known, parse_sha256(text));
+  return KeyRule{.is_checked = true, .known = known};
+}
+
 std::string demand_text(const FrameDemand& demand) {
   std::string text = demand.whole ? "1" : "0";
   std::size_t count = 0;
@@ -142,7 +152,7 @@ Result<std::optional<Message>> MessageReader::filled(std::size_t count) {
     const auto length = get<std::uint32_t>(head_.data());
     const auto kind = get<std::uint8_t>(head_.data() + 4);
     message_ = {static_cast<Message::Kind>(kind), get<std::int64_t>(head_.data() + 5), {}};
-    if (kind < 1 || kind > static_cast<std::uint8_t>(Message::Kind::kCoded) || length > bytes_max(message_.kind))
+    if (kind < 1 || kind > static_cast<std::uint8_t>(Message::Kind::kOtherKey) || length > bytes_max(message_.kind))
       return damaged();
     message_.bytes.resize(length);
     has_head_ = length > 0;

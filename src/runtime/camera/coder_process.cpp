@@ -9,6 +9,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "core/platform/child_environment.h"
 #include "core/platform/process.h"
 #include "runtime/camera/little_endian.h"
 #include "runtime/camera/program.h"
@@ -83,8 +84,8 @@ class CoderProcess::Child {
 Result<Message> CoderProcess::ask(std::string_view head, std::string_view body, SteadyTime deadline, const CancelToken& cancel) {
   if (!child_) {
     TIDELINE_TRY(std::string program, camera_program());
-    auto child =
-        std::make_shared<Child>(ProcessOptions{.words = {std::move(program), mode_}, .pipe_output = true, .pipe_input = true});
+    auto child = std::make_shared<Child>(ProcessOptions{
+        .words = {std::move(program), mode_}, .pipe_output = true, .pipe_input = true, .environment = helper_environment()});
     Result<Process>& process = child->process();
     if (!process) return process.error();
     ::fcntl(process->input(), F_SETFL, O_NONBLOCK);

@@ -10,6 +10,7 @@
 
 #include "core/base/error_reason.h"
 #include "core/base/text.h"
+#include "core/platform/child_environment.h"
 #include "core/platform/process.h"
 #include "runtime/camera/camera_link.h"
 #include "runtime/camera/program.h"
@@ -93,7 +94,9 @@ Result<std::size_t> sample_video(const std::string& file, std::size_t most, cons
   TIDELINE_TRY(const std::string program, camera_program());
   TIDELINE_TRY(Process child, Process::start({.words = {program, "--sample", std::to_string(most)},
                                               .pipe_output = true,
-                                              .input = settings_text({.address = file}) + '\n' + demand_text({}) + '\n'}));
+                                              .input = settings_text({.address = file}) + '\n' + key_rule_text({}) + '\n' +
+                                                       demand_text({}) + '\n',
+                                              .environment = helper_environment()}));
   FrameFiles frames(folder, most);
   MessageReader reader;
   std::string trouble = "it has no frames";

@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "core/platform/child_environment.h"
 #include "core/platform/process.h"
 
 namespace tideline {
@@ -20,7 +21,8 @@ constexpr std::size_t kCommandPieceBytes = 65'536;
 
 CommandEnd read_command_output(const std::string& command, const CancelToken& stop,
                                const std::function<bool(std::string_view piece)>& take) {
-  auto process = Process::start({.words = {"/bin/sh", "-c", command}, .pipe_output = true});
+  auto process =
+      Process::start({.words = {"/bin/sh", "-c", command}, .pipe_output = true, .environment = command_environment(command)});
   if (!process) return {"cannot be started: " + process.error().message};
   std::string piece(kCommandPieceBytes, '\0');
   while (!stop.cancelled()) {

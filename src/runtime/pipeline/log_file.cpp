@@ -13,6 +13,7 @@
 
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/private_folders.h"
 #include "net/wire/messages.h"
 
 namespace tideline {
@@ -129,7 +130,7 @@ Result<LogContent> LogFile::read() {
 Status LogFile::replace(std::string_view entry) {
   is_disk_full_ = false;
   const std::string folder = std::filesystem::path(path_).parent_path(), next = path_ + ".new";
-  if (std::error_code failure; !std::filesystem::create_directories(folder, failure) && failure) {
+  if (const std::error_code failure = make_private_folders(folder)) {
     errno = failure.value();
     return system_error("create the folder of");
   }

@@ -10,6 +10,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "core/platform/child_environment.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/process.h"
 #include "runtime/sinks/sink.h"
@@ -61,7 +62,9 @@ class CommandSink : public Sink {
 
  private:
   Status start() {
-    TIDELINE_TRY(process_, Process::start({.words = {"/bin/sh", "-c", kWrapper, "sh", folder_, command_}, .pipe_input = true}));
+    TIDELINE_TRY(process_, Process::start({.words = {"/bin/sh", "-c", kWrapper, "sh", folder_, command_},
+                                           .pipe_input = true,
+                                           .environment = command_environment(command_)}));
     ::fcntl(process_->input(), F_SETFL, O_NONBLOCK);
     // A pipe of one page is writable only when it is empty, so poll() says when the line has been read.
     ::fcntl(process_->input(), F_SETPIPE_SZ, 1);

@@ -12,6 +12,7 @@
 
 #include "core/base/text.h"
 #include "core/platform/descriptor.h"
+#include "core/platform/private_folders.h"
 #include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
@@ -28,9 +29,11 @@ class FileSink : public Sink {
 
   // Returns 0 or an errno.
   int open() {
+    // A file that follows another, as after a rotation, keeps what the owner has granted.
+    const mode_t mode = S_ISREG(opened_.st_mode) ? opened_.st_mode & 0666 : 0600;
     // Standard output gets a descriptor of its own, because `run` redirects the original.
     file_.reset(is_stdout_ ? ::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0)
-                           : ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0666));
+                           : ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_CLOEXEC, mode));
     if (!file_ || ::fstat(file_.get(), &opened_) != 0) return errno;
     is_torn_ = is_own_file() && ends_inside_line();
     return 0;
@@ -82,11 +85,11 @@ class FileSink : public Sink {
     if (is_stdout_) return 0;
     struct stat named {};
     if (file_ && ::stat(path_.c_str(), &named) == 0 && named.st_dev == opened_.st_dev && named.st_ino == opened_.st_ino) {
+      opened_.st_mode = named.st_mode;
       if (named.st_size < kFileBytesMax || !is_own_file() || ::rename(path_.c_str(), (path_ + ".1").c_str()) != 0) return 0;
     }
     if (const int error = open(); error != ENOENT) return error;
-    std::error_code failure;
-    std::filesystem::create_directories(std::filesystem::path(path_).parent_path(), failure);
+    const std::error_code failure = make_private_folders(std::filesystem::path(path_).parent_path());
     return failure ? failure.value() : open();
   }
 

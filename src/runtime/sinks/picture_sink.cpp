@@ -5,11 +5,13 @@
 #include <filesystem>
 #include <regex>
 
+#include <fcntl.h>
 #include <fmt/format.h>
 
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/private_folders.h"
 #include "core/platform/wall_time.h"
 #include "runtime/sinks/marked_picture.h"
 #include "runtime/sinks/sink.h"
@@ -36,9 +38,7 @@ class PictureSink : public Sink {
 
   // Creates the folder if it is missing. Pictures of earlier runs count against the limit; other files are not touched.
   std::error_code open() {
-    std::error_code failure;
-    fs::create_directories(folder_, failure);
-    if (failure) return failure;
+    if (const std::error_code failure = make_private_folders(folder_)) return failure;
     const auto names = list_files(folder_);
     if (!names) return std::make_error_code(std::errc::permission_denied);
     written_.clear();
@@ -87,7 +87,11 @@ class PictureSink : public Sink {
     const std::string path = folder_ + "/" + name;
     const std::string part = path + ".part";
     std::error_code error;
-    std::FILE* const file = std::fopen(part.c_str(), "we");
+    // A folder with the set-group-ID bit is meant to be shared with its group.
+    const bool is_shared = (fs::status(folder_, error).permissions() & fs::perms::set_gid) != fs::perms::none;
+    error.clear();
+    const int created = ::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, is_shared ? 0640 : 0600);
+    std::FILE* const file = created < 0 ? nullptr : ::fdopen(created, "w");
     if (file == nullptr || std::fwrite(jpeg.data(), 1, jpeg.size(), file) != jpeg.size())
       error = {errno, std::generic_category()};
     if (file != nullptr && std::fclose(file) != 0 && !error) error = {errno, std::generic_category()};

@@ -8,11 +8,13 @@
 #include "core/base/guard.h"
 #include "core/base/refusals.h"
 #include "core/tensor/lists.h"
+#include "models/load/synthetic_sample.h"
 #include "models/load/variants.h"
 #include "models/load/weight_bytes.h"
 #include "net/client/uploads.h"
 #include "planning/choose/gated_exits.h"
 #include "planning/choose/node_caches.h"
+#include "planning/choose/source_policy.h"
 #include "planning/fleet/site.h"
 
 namespace tideline::fleet {
@@ -46,7 +48,8 @@ Status push_segments(const FleetTask& task, const LoadedModel& loaded, const Fit
     } else {
       TIDELINE_CHECK_OK(client.deploy(runs->model, runs->chain, way.plan, cancel, {}, way.shares, gates.exits, gates.caches));
       const Nanos timeout = std::chrono::duration_cast<Nanos>(task.deadline) + kRehearsalGrace;
-      const auto ran = client.run(views_of(runs->sample), {.timeout = timeout, .cancel = cancel});
+      TIDELINE_TRY(const std::vector<Tensor> request, synthetic_request(*runs));
+      const auto ran = client.run(views_of(request), {.timeout = timeout, .cancel = cancel});
       if (ran) continue;
       // A server that is only full has taken the plan, and its queue decides what the task gets.
       const Error& error = ran.error();

@@ -1,0 +1,12 @@
+// Folders for what cameras and sensors show. Stateless; thread-safe.
+#pragma once
+
+#include <filesystem>
+#include <system_error>
+
+namespace tideline {
+
+// Creates the folder and its missing parents with mode 0700. Those that exist keep their mode.
+std::error_code make_private_folders(const std::filesystem::path& folder);
+
+}  // namespace tideline
