@@ -19,6 +19,7 @@ import http.server
 import itertools
 import os
 import re
+import ssl
 import threading
 import time
 
@@ -101,6 +102,10 @@ class Camera(http.server.BaseHTTPRequestHandler):
 class Server(http.server.ThreadingHTTPServer):
     def __init__(self, options):
         super().__init__(("127.0.0.1", options.port), Camera)
+        if options.certificate:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(options.certificate)
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.options = options
         self.numbers = itertools.count()
         self.pictures = []
@@ -124,13 +129,14 @@ def main():
     parser.add_argument("--user")
     parser.add_argument("--password", default="")
     parser.add_argument("--digest", action="append", default=[], choices=["MD5", "SHA-256"], help="instead of basic; repeatable")
+    parser.add_argument("--certificate", help="https, with the key and the certificate in this PEM file")
     parser.add_argument("--folder", default=".", help="of /raw")
     parser.add_argument("--log", action="store_true")
     parser.add_argument("--silent", action="store_true", help="accepts connections and says nothing")
     parser.add_argument("--seconds", type=int, default=600, help="it ends then, whoever has forgotten it")
     options = parser.parse_args()
     server = Server(options)
-    print(f"http://127.0.0.1:{server.server_port}", flush=True)
+    print(f"http{'s' if options.certificate else ''}://127.0.0.1:{server.server_port}", flush=True)
     threading.Timer(options.seconds, server.shutdown).start()
     server.serve_forever()
 

@@ -1,4 +1,5 @@
 """What may leave a source, judged by the bytes that a server receives; and recordings that are analysed in full."""
+import hashlib
 import json
 import re
 import shutil
@@ -52,26 +53,54 @@ class Arrays(Site):
     def has_leaked(self):
         return self.relays["server"].has_seen(SECRET[0, :4].tobytes())
 
-    def test_no_command_sends_the_sample_of_a_kept_input(self):
+    def test_no_command_sends_the_sample_for_a_profile(self):
         self.make_the_server_profile()
         model = "m.onnx --input x.npy --cluster site.yaml"
-        self.write_fleet({"input": "x.npy"}, keep_on_source=1)
-        for command in (f"run {model} {QUICK} -n 1 --split --keep-on-source 1", f"plan {model} {QUICK} --keep-on-source front",
-                        f"profile {model} --time 0.1s --keep-on-source input", f"fleet plan fleet.yaml {QUICK}"):
+        self.write_fleet({"input": "x.npy"})
+        for command in (f"run {model} {QUICK} -n 1 --split --keep-on-source 1", f"plan {model} {QUICK}",
+                        f"profile {model} --time 0.1s", f"fleet plan fleet.yaml {QUICK}"):
             self.relays["server"].sent.clear()
             shutil.rmtree(self.folder / "site.yaml.profiles", ignore_errors=True)
             self.tideline(command)
             self.assertTrue(list(self.folder.glob("site.yaml.profiles/*-server-*")), command)
             self.assertFalse(self.has_leaked(), command)
-        self.tideline(f"profile {model} --time 0.1s")
+        self.tideline(f"run {model} -n 1 --cuts 0")
         self.assertTrue(self.has_leaked(), "the relay would not notice a leak")
 
-    def test_a_synthetic_sample_may_give_results_of_another_size(self):
+    def test_the_profile_of_a_node_has_the_sizes_and_errors_of_the_real_sample(self):
+        def results(path):
+            profile = json.loads(path.read_text())
+            return [[cut["bytes"] for cut in profile["cuts"]],
+                    *({key: value for key, value in codec.items() if not key.endswith("_ms")} for codec in profile["codecs"])]
+
         self.make_the_server_profile()
         write_model(self.folder / "m.onnx", [("Floor", ["x"], "front"), ("NonZero", ["front"], "places"),
                                              ("Cast", ["places"], "y", {"to": onnx.TensorProto.FLOAT})], [1, 64], {})
-        self.tideline("profile m.onnx --input x.npy --cluster site.yaml --time 0.1s --keep-on-source 1")
+        command = "profile m.onnx --input x.npy --time 0.1s --codecs fp16,int8c,int8c+zstd,zstd"
+        self.tideline(f"{command} --cluster site.yaml")
+        self.tideline(f"{command} --out here.json")
         self.assertFalse(self.has_leaked())
+        (there,) = self.folder.glob("site.yaml.profiles/*-server-*")
+        self.assertEqual(results(there), results(self.folder / "here.json"))
+
+    def test_a_task_does_not_warm_up_with_the_frames_of_another(self):
+        numpy.save(self.folder / "ones.npy", numpy.ones_like(SECRET))
+        self.write_fleet({"input": "x.npy", "frames": "stdin"}, allowed_cuts=[0])
+        fleet = self.spawn(f"fleet up fleet.yaml {QUICK}", log="run.log", stdin=subprocess.PIPE)
+        fleet.stdin.buffer.write((self.folder / "ones.npy").read_bytes())
+        fleet.stdin.flush()
+        self.assertIn("server", self.wait_until(fleet, self.events)[0]["nodes"])
+        self.assertFalse(self.has_leaked())
+
+    def test_a_node_deletes_the_samples_in_its_store(self):
+        self.nodes["server"].stop()
+        stored = {}
+        for name in ("x.npy", "m.onnx"):
+            content = (self.folder / name).read_bytes()
+            stored[name] = self.folder / f"server/{hashlib.sha256(content).hexdigest()}.segment"
+            stored[name].write_bytes(content)
+        self.new_node("server").start()
+        self.assertEqual([name for name, path in stored.items() if path.exists()], ["m.onnx"])
 
     def write_two_inputs(self, nodes, **default):
         write_model(self.folder / "m.onnx", nodes, [1, 64], WEIGHTS | default)

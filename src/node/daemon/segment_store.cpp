@@ -197,7 +197,9 @@ void SegmentStore::drop_samples() {
   if (!is_alone) return;
   for (const auto& partial : std::vector(partials_))
     if (is_sample_file(partial->path)) drop(partial);
-  for (const std::string& name : list_files(folder_).value_or(std::vector<std::string>())) {
+  const auto names = list_files(folder_);
+  if (!names) return;
+  for (const std::string& name : *names) {
     const auto hash = parse_sha256(fs::path(name).stem().native());
     if (!hash || !is_sample_file(path(*hash)) || ::unlink(path(*hash).c_str()) != 0) continue;
     owners_.set(*hash, {});

@@ -118,7 +118,8 @@ Result<std::vector<std::string>> accept_key(const std::string& folder, std::stri
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("expected a key's fingerprint of 64 hexadecimal digits, found '{}'", printable(fingerprint))};
   std::vector<std::string> cameras;
-  for (const std::string& name : list_files(folder).value_or(std::vector<std::string>())) {
+  const auto names = list_files(folder);
+  for (const std::string& name : names ? *names : std::vector<std::string>()) {
     const std::string path = fmt::format("{}/{}", folder, name);
     const auto known = read_known_key(path);
     const std::size_t port = name.rfind('_');
