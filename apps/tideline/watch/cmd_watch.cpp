@@ -22,6 +22,7 @@
 #include "control/watch/model_choice.h"
 #include "control/watch/site_editor.h"
 #include "control/watch/site_store.h"
+#include "core/base/address_parts.h"
 #include "core/base/backoff.h"
 #include "core/base/characters.h"
 #include "core/base/text.h"
