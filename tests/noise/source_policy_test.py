@@ -76,7 +76,7 @@ class Arrays(Site):
         self.make_the_server_profile()
         write_model(self.folder / "m.onnx", [("Floor", ["x"], "front"), ("NonZero", ["front"], "places"),
                                              ("Cast", ["places"], "y", {"to": onnx.TensorProto.FLOAT})], [1, 64], {})
-        command = "profile m.onnx --input x.npy --time 0.1s --codecs fp16,int8c,int8c+zstd,zstd"
+        command = "profile m.onnx --input x.npy --time 0.1s --codecs fp16,int8c,int8c+zstd,raw+zstd"
         self.tideline(f"{command} --cluster site.yaml")
         self.tideline(f"{command} --out here.json")
         self.assertFalse(self.has_leaked())

@@ -20,6 +20,7 @@
 #include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
+#include "core/platform/private_folders.h"
 #include "net/authority/folder.h"
 
 namespace tideline::site {
@@ -136,8 +137,8 @@ bool discard_stage(const std::string& path) {
 }
 
 Status move_into_place(const fs::path& file, const fs::path& target) {
-  TIDELINE_CHECK_OK(make_folders(target.parent_path()));
-  std::error_code error;
+  std::error_code error = make_private_folders(target.parent_path());
+  if (error) return edit_failure(target.parent_path(), error);
   fs::rename(file, target, error);
   if (error == std::errc::cross_device_link)
     TIDELINE_CHECK_OK(copy_private_file(file, target));

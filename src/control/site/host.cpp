@@ -14,6 +14,7 @@
 #include "core/base/name.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
+#include "core/platform/private_folders.h"
 #include "core/platform/stored_variables.h"
 #include "core/platform/temp_folder.h"
 #include "net/authority/renewer.h"
@@ -110,7 +111,7 @@ Status Host::start(Node node, const CancelToken& cancel) {
   auto child = std::make_unique<Child>();
   // A second coordinator is refused later, and must leave the store of the first alone.
   std::string folder = keeps_node_in_folder_ && folder_ && !is_running(*folder_) ? path_in(*folder_, kNodeFolder) : "";
-  if (folder.empty() || !make_folders(folder) || ::access(folder.c_str(), W_OK) != 0) {
+  if (folder.empty() || make_private_folders(folder) || ::access(folder.c_str(), W_OK) != 0) {
     TIDELINE_TRY(child->temporary, TempFolder::make("tideline-node"));
     folder = child->temporary->path();
   }

@@ -22,7 +22,7 @@ std::string write_known_key(const KnownKey& known);
 // `name` is for errors.
 Result<KnownKey> parse_known_key(std::string_view text, const std::string& name);
 
-// Cameras that this process opens from now on are checked against the keys in this folder of a site. Empty: they are not.
+// Cameras that this process opens from now on are checked against the keys in this folder of a site.
 void remember_keys_in(const std::string& folder);
 
 // The key of one camera. Not thread-safe.
