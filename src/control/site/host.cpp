@@ -14,6 +14,7 @@
 #include "core/base/name.h"
 #include "core/platform/files.h"
 #include "core/platform/host.h"
+#include "core/platform/private_folders.h"
 #include "core/platform/stored_variables.h"
 #include "core/platform/temp_folder.h"
 #include "net/access/node_access.h"
@@ -21,6 +22,7 @@
 #include "net/health/survey.h"
 #include "planning/cost/node_speeds.h"
 #include "planning/fleet/fleet_loader.h"
+#include "runtime/camera/known_keys.h"
 
 namespace tideline::site {
 namespace {
@@ -79,7 +81,7 @@ Result<std::unique_ptr<Host>> Host::open(const std::string& fleet_file, std::sha
   if (!folder) return host;
   TIDELINE_TRY(host->settings_, read_settings(*folder));
   TIDELINE_CHECK_OK(host->read_variables());
-  TIDELINE_CHECK_OK(export_stored_variables());
+  camera::remember_keys_in(path_in(*folder, kCameraKeysFolder));
   if (host->credentials_) {
     host->settings_.own_node.clear();
   } else if (has(*folder, kCoordinatorTrust)) {
@@ -109,7 +111,7 @@ Status Host::start(Node node, const CancelToken& cancel) {
   auto child = std::make_unique<Child>();
   // A second coordinator is refused later, and must leave the store of the first alone.
   std::string folder = keeps_node_in_folder_ && folder_ && !is_running(*folder_) ? path_in(*folder_, kNodeFolder) : "";
-  if (folder.empty() || !make_folders(folder) || ::access(folder.c_str(), W_OK) != 0) {
+  if (folder.empty() || make_private_folders(folder) || ::access(folder.c_str(), W_OK) != 0) {
     TIDELINE_TRY(child->temporary, TempFolder::make("tideline-node"));
     folder = child->temporary->path();
   }
