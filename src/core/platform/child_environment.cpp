@@ -26,8 +26,8 @@ constexpr std::string_view kLibraryVariables[]{
     "ORT_*", "OV_*", "OMP_*", "GOMP_*", "KMP_*", "MKL_*", "OPENBLAS_*", "DNNL_*", "ONEDNN_*", "TBB_*", "ATEN_*", "TORCH_*",
     "PYTORCH_*",
     // Accelerators and video decoders.
-    "CUDA_*", "CUDNN_*", "CUBLAS_*", "NVIDIA_*", "__NV_*", "__GL*", "HIP_*", "HSA_*", "ROCR_*", "AMD_*", "RADV_*", "INTEL_*", "NEO*",
-    "OCL_*", "ZE_*", "VK_*", "MESA_*", "DRI_*", "GALLIUM_*", "LP_*", "LIBVA_*", "VDPAU_*", "DISPLAY", "XAUTHORITY",
+    "CUDA_*", "CUDNN_*", "CUBLAS_*", "NVIDIA_*", "__NV_*", "__GL*", "HIP_*", "HSA_*", "ROCR_*", "AMD_*", "RADV_*", "INTEL_*",
+    "NEO*", "OCL_*", "ZE_*", "VK_*", "MESA_*", "DRI_*", "GALLIUM_*", "LP_*", "LIBVA_*", "VDPAU_*", "DISPLAY", "XAUTHORITY",
     // Sound.
     "ALSA_*", "PULSE_*", "PIPEWIRE_*", "DBUS_SESSION_BUS_ADDRESS",
     // Sanitizers, coverage, emulators and simulated clocks.
