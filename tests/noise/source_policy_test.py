@@ -83,6 +83,20 @@ class Arrays(Site):
         (there,) = self.folder.glob("site.yaml.profiles/*-server-*")
         self.assertEqual(results(there), results(self.folder / "here.json"))
 
+    def test_the_profile_of_a_node_has_the_time_that_the_real_sample_takes(self):
+        """Only the real sample has scores above the threshold, and comparing its boxes takes hundreds of times as long."""
+        corners = RANDOM.uniform(0, 500, (1, 4000, 2))
+        write_model(self.folder / "m.onnx",
+                    [("MatMul", ["x", "w"], "scores"), ("NonMaxSuppression", ["boxes", "scores", "most", "overlap", "least"], "kept"),
+                     ("Cast", ["kept"], "y", {"to": onnx.TensorProto.FLOAT})], [1, 1, 64],
+                    {"w": RANDOM.random((64, 4000)), "boxes": numpy.concatenate([corners, corners + 10], 2),
+                     "most": numpy.array([4000]), "overlap": numpy.array([0.5]), "least": numpy.array([100.0])})
+        numpy.save(self.folder / "x.npy", numpy.full((1, 1, 64), 9, numpy.float32))
+        self.tideline("profile m.onnx --input x.npy --cluster site.yaml --time 0.1s --node server")
+        (path,) = self.folder.glob("site.yaml.profiles/*-server-*")
+        product, suppression, cast = (block["time_ms"] for block in json.loads(path.read_text())["blocks"])
+        self.assertGreater(suppression, 10 * (product + cast))
+
     def test_a_task_does_not_warm_up_with_the_frames_of_another(self):
         numpy.save(self.folder / "ones.npy", numpy.ones_like(SECRET))
         self.write_fleet({"input": "x.npy", "frames": "stdin"}, allowed_cuts=[0])

@@ -18,17 +18,24 @@ constexpr std::array<std::string_view, 9> kValueDependentOps{
     "Compress", "If", "Loop", "NonMaxSuppression", "NonZero", "TopK", "TreeEnsembleClassifier", "TreeEnsembleRegressor",
     "Unique"};
 
-// Each step alone, and the model from its first such op on.
+// Enough for a difference that matters to a plan.
+constexpr SegmentBench::Effort kSampleEffort{.rounds_min = 3, .rounds_max = 10, .relative_error = 0.05, .time_max = Millis(300)};
+
+// Each step and each block with such an op alone, and the other blocks behind the first of those in runs.
 std::vector<SegmentRange> value_dependent_ranges(const Graph& graph, const Chain& chain, bool runs_model) {
   const auto depends = [&](OpId op) { return std::ranges::count(kValueDependentOps, graph.op(op).type) > 0; };
   std::vector<SegmentRange> ranges;
+  bool is_behind = false;
+  bool extends = false;
   for (std::uint32_t k = 0; k < (runs_model ? chain.block_count() : chain.input_cut()); ++k) {
-    if (chain.blocks[k].is_step()) {
+    const bool has_op = std::ranges::any_of(chain.blocks[k].ops, depends);
+    const bool is_alone = has_op || chain.blocks[k].is_step();
+    is_behind = is_behind || has_op;
+    if (!is_alone && extends)
+      ranges.back().last = k;
+    else if (is_alone || is_behind)
       ranges.push_back({k, k});
-    } else if (std::ranges::any_of(chain.blocks[k].ops, depends)) {
-      ranges.push_back({k, chain.output_cut() - 1});
-      k = ranges.back().last;
-    }
+    extends = is_behind && !is_alone;
   }
   return ranges;
 }
@@ -59,10 +66,22 @@ Result<SampleEffect::Measured> SampleEffect::measure(const Chain& chain, const s
   const auto run = [&](SegmentBench& bench, const std::vector<Tensor>& sample, Millis Timing::*time) -> Status {
     bench.set_sample(sample);
     if (runs_model) TIDELINE_CHECK_OK(bench.fill_cuts(sample));
+    std::vector<SegmentRange> of_ops;
     for (Timing& timing : measured.timings) {
+      if (!chain.blocks[timing.range.first].is_step()) {
+        of_ops.push_back(timing.range);
+        continue;
+      }
       TIDELINE_TRY(const SegmentBench::Pass pass, bench.advance(timing.range));
       timing.*time = pass.timing.time;
     }
+    if (of_ops.empty()) return {};
+    TIDELINE_CHECK_OK(bench.load_reference());
+    TIDELINE_TRY(const std::vector<SegmentTiming> timed, bench.measure(of_ops, kSampleEffort));
+    for (Timing& timing : measured.timings)
+      if (const auto found = std::ranges::find(timed, timing.range, &SegmentTiming::range); found != timed.end())
+        timing.*time = found->time;
+    measured.whole.*time = timed.back().time;
     return {};
   };
   if (SegmentBench bench(*loaded_.engine, loaded_.model, chain, &cancel_); !measured.timings.empty())
@@ -97,8 +116,8 @@ Status SampleEffect::apply_to(Part& part, const Chain& chain, std::uint32_t firs
   for (std::uint32_t k = first; k < chain.input_cut(); ++k) part.blocks[k].activation_bytes = chain.blocks[k].activation_bytes;
   for (CodecProfile& codec : part.codecs) take_real_results(codec, measured.codecs);
 
-  // A step may take almost no time on synthetic values, so its own ratio would be noise. Steps run on the node's processor
-  // whatever runs the model, so together they give its speed.
+  // A block may take almost no time on synthetic values, so its own ratio would be noise, and the difference is added instead.
+  // Steps run on the node's processor whatever runs the model, so they have a speed of their own.
   constexpr Millis kLeast{1e-6};
   const auto time_there = [&](std::uint32_t k) { return k < first ? trunk.blocks[k].time : part.blocks[k - first].time; };
   Millis steps_there = kLeast;
@@ -108,15 +127,20 @@ Status SampleEffect::apply_to(Part& part, const Chain& chain, std::uint32_t firs
       steps_there += time_there(timing.range.first);
       steps_here += timing.synthetic;
     }
-  for (const Timing& timing : measured.timings)
-    for (std::uint32_t k = timing.range.first; k <= timing.range.last; ++k) {
+  const double ops_factor = part.whole / std::max(measured.whole.synthetic, kLeast);
+  for (const Timing& timing : measured.timings) {
+    const auto [from, to] = timing.range;
+    const Millis added =
+        (timing.real - timing.synthetic) * (chain.blocks[from].is_step() ? steps_there / steps_here : ops_factor);
+    Millis sum(0);
+    for (std::uint32_t k = from; k <= to; ++k) sum += time_there(k) + kLeast;
+    for (std::uint32_t k = from; k <= to; ++k) {
       const Millis before = time_there(k);
-      const Millis after = chain.blocks[k].is_step()
-                               ? std::max(before + (timing.real - timing.synthetic) * (steps_there / steps_here), Millis(0))
-                               : before * (timing.real / std::max(timing.synthetic, kLeast));
+      const Millis after = std::max(before + added * ((before + kLeast) / sum), Millis(0));
       part.whole = std::max(part.whole + after - before, kLeast);
       if (k >= first) part.blocks[k - first].time = after;
     }
+  }
   return {};
 }
 

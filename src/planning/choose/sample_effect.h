@@ -37,6 +37,7 @@ class SampleEffect {
   struct Measured {
     std::vector<Bytes> cut_bytes;
     std::vector<Timing> timings;
+    Timing whole;  // only if an op depends on values
     std::vector<CodecProfile> codecs;
   };
   Result<Measured> measure(const Chain& chain, const std::vector<Tensor>& synthetic, bool runs_model,

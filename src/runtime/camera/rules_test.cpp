@@ -119,7 +119,7 @@ TEST(CameraLink, NothingIsTakenFromANumberThatIsTooLarge) {
   };
   for (const std::string& wrong :
        {head(Message::Kind::kFrame, 0, 0xffffffff), head(Message::Kind::kTrouble, 0, 100'000), head(Message::Kind::kEnd, 0, 1),
-        head(static_cast<Message::Kind>(0), 0, 0), head(static_cast<Message::Kind>(14), 0, 0),
+        head(static_cast<Message::Kind>(0), 0, 0), head(static_cast<Message::Kind>(16), 0, 0),
         head(Message::Kind::kDamage, -1, 0), head(Message::Kind::kFrame, 0, 0), message(Message::Kind::kFrame, 0, "no picture"),
         message(Message::Kind::kVideo, 0, "no video")})
     EXPECT_EQ(read_all(wrong, 100).error().code, ErrorCode::kCorrupt);
