@@ -12,6 +12,7 @@ import threading
 import unittest
 import urllib.parse
 from collections.abc import Iterator
+from typing import Literal
 
 from harness import BINARY
 from watch_test import PASSWORD, QUICK, TESTS, Commands
@@ -116,9 +117,10 @@ class CameraKeys(Commands):
         before = len(self.events("events.jsonl"))
         self.wait_until(watch, lambda: len(self.events("events.jsonl")) > before + 2)
 
-    def check_a_changed_key(self, protocol: str, path: str, first: tuple[str, ...], second: tuple[str, ...]) -> None:
+    def check_a_changed_key(self, protocol: Literal["http", "rtsp"], path: str, first: tuple[str, ...],
+                            second: tuple[str, ...]) -> None:
         camera = self.new_camera(protocol, *LOGIN, *first).start()
-        port = urllib.parse.urlsplit(camera.address).port
+        port = urllib.parse.urlsplit(camera.address).port or 0
         watch = self.start(*WATCH, "door=" + with_login(camera.address) + path, "--events", "events.jsonl")
         self.await_results(watch)
         camera.close()
