@@ -8,13 +8,24 @@
 #include "net/trust/certificate.h"
 #include "stranger.h"
 
+namespace {
+
+struct FixedTrust final : tideline::LinkTrust {
+  explicit FixedTrust(std::shared_ptr<tideline::trust::Credentials> fixed) : own(std::move(fixed)) {}
+  tideline::Result<std::shared_ptr<tideline::trust::Credentials>> credentials() override { return own; }
+  std::shared_ptr<tideline::trust::Credentials> own;
+};
+
+}  // namespace
+
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace tideline;
   static trust::TestAuthority authority;
   static const auto credentials = authority.credentials("edge", trust::Role::kNode);
+  FixedTrust link_trust(credentials);
   for (const trust::Side side : {trust::Side::kServer, trust::Side::kClient}) {
     auto stranger = std::make_unique<Stranger>(std::as_bytes(std::span(data, size)), 1 + size % 300);
-    TIDELINE_CHECK(!tls::TlsConnection(std::move(stranger), credentials, side, false).handshake(kNoDeadline));
+    TIDELINE_CHECK(!tls::TlsConnection(std::move(stranger), credentials, side, false).handshake(kNoDeadline, link_trust));
   }
 
   const unsigned char* der = data;
