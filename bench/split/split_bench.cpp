@@ -21,6 +21,7 @@
 #include "../hop/polling_reader.h"
 #include "control/local/local_cluster.h"
 #include "core/base/statistics.h"
+#include "net/access/node_access.h"
 #include "net/client/client.h"
 #include "planning/cost/cost.h"
 #include "planning/measure/measure.h"
@@ -55,7 +56,7 @@ Cluster make_cluster(std::size_t count, double bytes_per_s, Millis rtt, std::vec
 // A running cluster with a client, in a temporary folder.
 struct Running {
   std::string folder;
-  std::unique_ptr<Transport> transport = make_tcp_transport({});
+  std::unique_ptr<Transport> transport = make_node_transport({});
   std::unique_ptr<LocalCluster> local;
   std::unique_ptr<ClusterClient> client;
 

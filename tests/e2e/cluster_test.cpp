@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "fixture.h"
+#include "net/access/node_access.h"
 
 namespace tideline::e2e {
 namespace {
@@ -90,7 +91,7 @@ class ClusterTest : public ::testing::Test {
 
   Folder folder_;
   Network network_ = Network::make("lenet5");
-  std::unique_ptr<Transport> transport_ = make_tcp_transport({});
+  std::unique_ptr<Transport> transport_ = make_node_transport({});
   std::unique_ptr<LocalCluster> local_;
   std::unique_ptr<ClusterClient> client_;
 };
@@ -253,7 +254,7 @@ TEST_F(ClusterTest, AFrozenCallerEndsItsRequestEverywhere) {
   const pid_t child = ::fork();
   if (child == 0) {
     // A caller of its own; it never returns from here.
-    const auto transport = make_tcp_transport({});
+    const auto transport = make_node_transport({});
     ClusterClient caller(*transport, local_->cluster());
     if (caller.deploy(network_.model, network_.chain, network_.plan_in_thirds(), CancelToken(), {}))
       (void)caller.run(network_.views(), {.timeout = std::chrono::minutes(10)});

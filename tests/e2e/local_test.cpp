@@ -19,6 +19,7 @@
 #include "core/platform/process.h"
 #include "core/platform/temp_folder.h"
 #include "fixture.h"
+#include "net/access/node_access.h"
 #include "net/transport/channel.h"
 #include "net/transport/transport.h"
 
@@ -185,7 +186,7 @@ TEST_F(LocalTest, ACallerReachesTheSourceAlone) {
                                          CancelToken());
   ASSERT_TRUE(local) << local.error().message;
   const Cluster& cluster = (*local)->cluster();
-  const auto tcp = make_tcp_transport({});
+  const auto tcp = make_node_transport({});
   // Whether a node answers there: that somebody takes the connection may be a gateway's doing.
   const auto greets = [&](const std::string& host, std::uint16_t port, SteadyTime deadline) {
     auto connection = tcp->connect({host, port}, deadline);

@@ -159,6 +159,7 @@ class PrivateByDefault(Case):
         self.assertEqual(self.tideline("fleet status home -o json").json()["open_to"], [OTHER + "/32"])
         self.assertIn(f"open to     {OTHER}/32", self.tideline("fleet status home").stdout)
         self.assertEqual(json.loads(self.call("curl", *login, local + "/state").stdout)["open_to"], [OTHER + "/32"])
+        self.assertIn(f"is open to {OTHER}/32", self.tideline("doctor home", exit_code=None).stdout)
         change("--unset", "open-to")
         change("--phone")
         self.assertEqual(self.remote(f"http://{state}"), 400)

@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -119,6 +120,26 @@ class Invitation(Machines):
         self.assertIn("invite from that one", self.on("server", "fleet invite third --listen", HOSTS["server"], exit_code=3).stderr)
         self.assertIn("has invited machines", self.on("gateway", "trust join 192.0.2.99:7410", exit_code=3).stderr)
 
+    def test_a_name_is_one_machine_of_one_cluster(self):
+        def token_of(machine):
+            with self.hosts[machine].entered():
+                waiting = self.new_command("fleet invite server --listen", HOSTS[machine], ready="tljoin1.",
+                                           env=self.home(machine)).start()
+            waiting.stop()
+            return waiting.address
+
+        join = f"trust join {HOSTS['gateway']}:7410"
+        self.start_nodes()
+        leaked, stolen = token_of("gateway"), token_of("gateway")
+        self.assertIn("revoked", self.on("third", join, input=leaked, exit_code=DENIED).stderr)
+        self.on("third", join, input=stolen)
+        self.admit()
+        self.wait_for("the thief stays", lambda: self.on("third", "status cluster.yaml", exit_code=None).output.count("revoked") > 1)
+        shutil.rmtree(self.folder / "third.home")
+        refusal = self.on("server", f"trust join {HOSTS['third']}:7410", input=token_of("third"), exit_code=3).stderr
+        self.assertIn("has joined another cluster", refusal)
+        self.on("gateway", "status cluster.yaml")
+
     def test_the_gateways_node_renews_and_revokes(self):
         self.admit()
         authority = self.folder / "gateway.home/.local/state/tideline/trust/authority"
@@ -159,7 +180,7 @@ class Readme(Machines):
         self.assertNotIn(b"TIDELINE", packets)
 
 
-class OpenNetwork(Machines):
+class Strangers(Machines):
     def test_only_the_named_network_needs_nothing(self):
         packets = self.record()
         opened = ("--open-to", "192.0.2.0/27")
@@ -170,6 +191,14 @@ class OpenNetwork(Machines):
         self.assertEqual([node["open_to"] for node in nodes], [["192.0.2.0/27"]] * 2)
         self.assertIn("requires TLS", self.on("third", "status cluster.yaml", *opened, exit_code=DENIED).output)
         self.assertIn("whole internet", self.on("third", "status cluster.yaml --open-to 0.0.0.0/0", exit_code=2).stderr)
+
+    def test_results_on_a_node_are_private_until_their_folder_is_shared(self):
+        self.start_nodes("--results", "results")
+        self.admit()
+        for mode, expected in ((0o755, 0), (0o2755, 0o050)):
+            (self.folder / "results").chmod(mode)
+            self.on("gateway", RUN.removesuffix(" --verify"), "--result-to", "server")
+            self.assertEqual(max((self.folder / "results").glob("0*")).stat().st_mode & 0o077, expected)
 
     def test_loopback_serves_the_own_account_without_creating_keys(self):
         with self.hosts["gateway"].entered():

@@ -64,7 +64,8 @@ class StoredSite(release_test.Case):
         folder, recorded = self.enterContext(release_test.private_copy(SAMPLE)), read_json(SAMPLE / "recorded.json")
         for path in folder.rglob("*"):
             os.utime(path, (SITE_TIME, SITE_TIME))
-        segments = {path.name for path in folder.glob("server/*.segment")}
+        # The server keeps all but the photograph that it was profiled with.
+        segments = {path.name for path in folder.glob("server/*.segment") if not path.read_bytes().startswith(b"\xff\xd8")}
         site = self.enterContext(Home(folder, SITE_TIME + 300, HOST))
         site.start_site("watch", "--site", "home")
         join(site, "-")

@@ -147,7 +147,8 @@ Status trust_join(const TrustArguments& options, const Context& context) {
   const authority::JoinOptions joining{.issuer = issuer,
                                        .token_file = options.token_file,
                                        .folder = folder,
-                                       .patience = std::chrono::duration_cast<Nanos>(timeout)};
+                                       .patience = std::chrono::duration_cast<Nanos>(timeout),
+                                       .keeps_authority = options.out.empty()};
   TIDELINE_TRY(const trust::Identity identity, authority::join(joining, context.interrupted));
   print_new_folder(context, folder, identity);
   return {};

@@ -242,6 +242,11 @@ void check_unused_nodes(const std::string& file, const fleet::Fleet& fleet, Repo
                                  "no link leads to it, so no task can use it", "add one under `links` in the cluster file"});
   const auto folder = site::folder_of(file);
   if (!folder) return;
+  if (const auto settings = site::read_settings(*folder); settings && settings->dashboard.contains("open-to"))
+    report.findings.push_back({Severity::kNote, Check::kCertificate, std::string(kThisMachine),
+                               fmt::format("the site is open to {}, unencrypted and without a generated key",
+                                           printable(settings->dashboard.at("open-to"), 400)),
+                               "none if that is meant; otherwise `tideline watch --site SITE --unset open-to`"});
   for (const site::Invitation& invited : site::pending_invitations(*folder))
     report.findings.push_back({Severity::kWarning, Check::kReachability, invited.name,
                                invited.address.host.empty() ? "is invited, and has not joined"

@@ -6,6 +6,7 @@
 
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/private_file.h"
 #include "models/load/config_lookup.h"
 
 namespace tideline::frigate {
@@ -74,7 +75,7 @@ Result<bool> ModelFolder::save(const std::string& name, std::string_view bytes, 
   const auto load = [&] { return Model::parse(bytes, name, ""); };
   if (const auto model = load(); !model) return model.error();
   if (const auto setup = set_up_model(load, paths.config, {}, cancel); !setup) return with_context(setup.error(), name);
-  TIDELINE_CHECK_OK(write_file_atomic(paths.model, bytes));
+  TIDELINE_CHECK_OK(write_private_file(paths.model, bytes));
   return true;
 }
 

@@ -16,6 +16,7 @@
 #include "core/image/image.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/files.h"
+#include "core/platform/private_file.h"
 #include "core/yaml_edit/yaml_edit.h"
 #include "models/load/unsplit.h"
 #include "models/model/hub_origin.h"
@@ -89,7 +90,7 @@ Result<Site> with_detector_size(Site site, DetectorSize size, const std::string&
   TIDELINE_CHECK_OK(make_folders(folder));
   TIDELINE_CHECK_OK(write_file_atomic(copy.model, files.model));
   TIDELINE_CHECK_OK(write_file_atomic(copy.config, files.config));
-  TIDELINE_CHECK_OK(write_file_atomic(copy.input, site.files.at(kSampleFile)));
+  TIDELINE_CHECK_OK(write_private_file(copy.input, site.files.at(kSampleFile)));
   if (const auto origin = read_hub_origin(site.model))
     TIDELINE_CHECK_OK(write_file_atomic(hub_origin_file(copy.model), write_hub_origin(*origin)));
   if (const Status runs = try_detector(copy, control); !runs) return failed_trial(runs.error(), size);

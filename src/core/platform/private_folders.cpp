@@ -17,4 +17,10 @@ std::error_code make_private_folders(const std::filesystem::path& folder) {
   return {};
 }
 
+bool is_shared_with_group(const std::filesystem::path& folder) {
+  std::error_code failure;
+  const std::filesystem::perms mode = std::filesystem::status(folder, failure).permissions();
+  return !failure && (mode & std::filesystem::perms::set_gid) != std::filesystem::perms::none;
+}
+
 }  // namespace tideline

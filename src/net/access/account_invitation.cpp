@@ -1,5 +1,7 @@
 #include "net/access/account_invitation.h"
 
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "core/base/name.h"
@@ -35,12 +37,39 @@ Result<authority::TokenRecord> record_of(const authority::Token& token) {
   return std::move(records.front());
 }
 
+// A name is one machine, so a token that was printed for it earlier must not admit a second.
+Status revoke_earlier_tokens(const authority::Authority& own, const std::string& node) {
+  TIDELINE_TRY(auto ledger, authority::Ledger::open(own.folder()));
+  TIDELINE_TRY(auto records, ledger.tokens());
+  for (authority::TokenRecord& record : records) {
+    if (record.grant.subject.name != node || !record.serial.empty() || std::exchange(record.revoked, true)) continue;
+    TIDELINE_CHECK_OK(ledger.add(record));
+  }
+  return {};
+}
+
+// The same for who has joined under that name earlier, perhaps with a stolen token.
+Status revoke_earlier_members(const authority::TokenRecord& used) {
+  TIDELINE_TRY(const std::string folder, authority::account_trust_folder());
+  TIDELINE_TRY(const authority::Authority own, authority::open_own_authority(folder));
+  const auto records = [&]() -> Result<std::vector<authority::TokenRecord>> {
+    TIDELINE_TRY(auto ledger, authority::Ledger::open(own.folder()));
+    return ledger.tokens();
+  }();
+  TIDELINE_CHECK_OK(records);
+  for (const authority::TokenRecord& record : *records)
+    if (record.grant.subject.name == used.grant.subject.name && !record.serial.empty() && record.hash != used.hash)
+      TIDELINE_CHECK_OK(own.revoke_serial(record.serial));
+  return {};
+}
+
 }  // namespace
 
 Result<Invitation> invite(const std::string& node, const std::string& listen) {
   TIDELINE_TRY(const std::string folder, inviting_folder(node));
   TIDELINE_TRY(const Address issuer, authority::choose_issuer(folder, listen));
   TIDELINE_TRY(const authority::Authority own, authority::open_own_authority(folder));
+  TIDELINE_CHECK_OK(revoke_earlier_tokens(own, node));
   TIDELINE_TRY(authority::Token token,
                own.make_token({{node, trust::Role::kNode}, authority::kRenewedLifetime}, authority::kTokenLifetime));
   TIDELINE_TRY(const auto lock, authority::FolderLock::take(folder));
@@ -61,7 +90,7 @@ Status wait_until_joined(const Invitation& invitation, const CancelToken& cancel
     TIDELINE_TRY(const authority::TokenRecord record, record_of(invitation.token));
     if (!record.serial.empty()) {
       cancel.wait_for(kReplyTime);
-      return {};
+      return revoke_earlier_members(record);
     }
     if (trust::wall_now() > record.expires)
       return with_fix({ErrorCode::kDeadlineExceeded, "the token has expired unused"}, "repeat the invitation");

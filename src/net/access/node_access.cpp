@@ -45,7 +45,11 @@ class AccessTrust final : public LinkTrust {
                                            : "if that machine is yours, run " + command + " there";
     if (account::joined_identity())
       return fmt::format("run `tideline fleet invite {}` on the machine that has invited this one", node);
-    return fmt::format("admit a new node with {}; for other cases see docs/operate/security.md", command);
+    const std::string admit = fmt::format("if that node is new, admit it with {}", command);
+    if (account::has_invited()) return admit;
+    return admit +
+           ". If this machine or account is the new one, run `tideline fleet invite NAME` on that cluster's gateway, or use "
+           "--trust (docs/operate/security.md)";
   }
 
   // A coordinator may reach this node only through the node on its own machine.

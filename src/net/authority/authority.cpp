@@ -30,7 +30,8 @@ constexpr std::size_t kSerialDigitsMax = 40;
 Error not_accepted(std::string_view why) { return {ErrorCode::kUnauthenticated, std::string(why)}; }
 
 Error bad_token(std::string_view why) {
-  return not_accepted(fmt::format("the join token {}; create a new one with `tideline trust token`", why));
+  return not_accepted(
+      fmt::format("the join token {}; create a new one with `tideline fleet invite` or `tideline trust token`", why));
 }
 
 bool is_pair(const X509& certificate, const EVP_PKEY& key) {

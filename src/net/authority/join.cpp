@@ -1,5 +1,6 @@
 #include "net/authority/join.h"
 
+#include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
@@ -81,6 +82,12 @@ Result<trust::Identity> obtain(const JoinOptions& options, const Token& token, S
     expected.name = holder->name;
     expected.role = holder->role;
   }
+  if (const auto roots = read_certificates(file_in(options.folder, trust::kAuthorityFile));
+      options.keeps_authority && roots &&
+      std::ranges::none_of(*roots, [&](const auto& root) { return trust::fingerprint(*root) == token.authority; }))
+    return with_fix(
+        {ErrorCode::kInvalidArgument, "this account has joined another cluster, which would lose it"},
+        fmt::format("to leave that one, delete {} and join again; the token is still unused", printable(options.folder, 400)));
   TIDELINE_TRY(const trust::Key key, pending_key(options.folder, token));
   TIDELINE_TRY(std::string signing_request, make_signing_request(*key));
   const Request request{.join = Application{token.secret, std::move(signing_request), expected.name, expected.role}};
@@ -165,7 +172,8 @@ Result<trust::Identity> join(const JoinOptions& options, const CancelToken& canc
     if (held) return keep(options, *held);
     if (is_expired) return renew_expired(options, cancel);
     return Error{ErrorCode::kUnauthenticated,
-                 fmt::format("{}. The token in '{}' was already used: create a new one with `tideline trust token` to join again",
+                 fmt::format("{}. The token in '{}' was already used: create a new one with `tideline fleet invite` or "
+                             "`tideline trust token` to join again",
                              held.error().message, printable(options.token_file, 400))};
   }
   if (!token && may_renew && token.error().code == ErrorCode::kNotFound) return renew_expired(options, cancel);

@@ -24,6 +24,8 @@ struct JoinOptions {
   // For a daemon, which must start whenever it can: if the folder has a valid certificate, a missing token file is no error, and
   // a new token is tried once. An expired certificate is renewed if there is no token that works.
   bool keeps_valid_certificate = false;
+  // Refuse a token of another authority than the folder has, because the machines of that one would lose this host.
+  bool keeps_authority = false;
 };
 
 // Returns the folder's identity. If it has a valid certificate from this token, only the issuer's address is updated.

@@ -16,7 +16,8 @@ Result<Token> parse_token(std::string_view text) {
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   text = trim(text);
   if (!text.starts_with(kTokenPrefix))
-    return Error{ErrorCode::kInvalidArgument, "not a join token; create one with `tideline trust token`"};
+    return Error{ErrorCode::kInvalidArgument,
+                 "not a join token; create one with `tideline fleet invite` or `tideline trust token`"};
   text.remove_prefix(kTokenPrefix.size());
   if (text.size() == 2 * kDigits + 1 && text[kDigits] == '.') {
     const auto authority = parse_sha256(text.substr(0, kDigits)), secret = parse_sha256(text.substr(kDigits + 1));

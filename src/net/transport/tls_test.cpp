@@ -45,7 +45,8 @@ class Tls : public testing::Test {
     listener_ = server_->listen({"127.0.0.1", 0}).value();
   }
   Result<std::unique_ptr<Connection>> dial(const CredentialsPtr& credentials) {
-    return clients_.emplace_back(make_tls_transport(credentials, {}))->connect(listener_->address(), soon());
+    return clients_.emplace_back(credentials ? make_tls_transport(credentials, {}) : make_tcp_transport({}))
+        ->connect(listener_->address(), soon());
   }
   Pair connect(const CredentialsPtr& credentials) { return {dial(credentials).value(), listener_->accept(soon()).value()}; }
 
@@ -114,12 +115,18 @@ TEST_F(Tls, AClientRefusesBadServersWithTheReason) {
 
 TEST_F(Tls, APlainNodeIsRecognised) {
   listen(nullptr);
-  auto greeting = std::async(std::launch::async, [&] { return Channel(listener_->accept(soon()).value()).await_hello(soon()); });
+  // As a node of protocol 1 responds to TLS.
+  auto node = std::async(std::launch::async, [&] {
+    auto accepted = listener_->accept(soon()).value();
+    const std::span<const std::byte> reply = std::as_bytes(std::span("T", 1));
+    EXPECT_TRUE(accepted->send({&reply, 1}, soon()));
+    return accepted;
+  });
   const auto connection = dial(caller_);
   ASSERT_FALSE(connection);
   EXPECT_EQ(connection.error().code, ErrorCode::kUnauthenticated);
   EXPECT_THAT(connection.error().message, HasSubstr("does not use TLS"));
-  EXPECT_THAT(greeting.get().error().message, HasSubstr("the peer uses TLS"));
+  EXPECT_THAT(connection.error().fix, HasSubstr("upgrade.md"));
 }
 
 TEST_F(Tls, APinnedClientAcceptsOnlyItsAuthority) {

@@ -230,7 +230,9 @@ Verdict Policy::judge(const std::vector<Certificate>& chain, Side side, bool che
   const STACK_OF(X509)* path = X509_STORE_CTX_get0_chain(check.get());
   for (int i = 0; i < sk_X509_num(path); ++i)
     if (files_.revoked->contains(*sk_X509_value(path, i)))
-      return {.error = X509_V_ERR_CERT_REVOKED, .reason = subject + " has been revoked", .fix = "issue a new one"};
+      return {.error = X509_V_ERR_CERT_REVOKED,
+              .reason = subject + " has been revoked",
+              .fix = "replace the revoked certificate, or invite its machine again"};
   if (!identity) return {.error = X509_V_ERR_CERT_REJECTED, .reason = identity.error().message};
   return {.identity = std::move(*identity)};
 }

@@ -7,9 +7,11 @@
 #include <fstream>
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include "core/base/limits.h"
 #include "core/platform/files.h"
+#include "core/platform/private_folders.h"
 #include "core/platform/wall_time.h"
 #include "core/tensor/npy.h"
 #include "node/daemon/kept_event.h"
@@ -117,8 +119,8 @@ Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer, const s
   };
   std::error_code error;
   fs::remove_all(part, error);  // of a node that was killed while it wrote
-  fs::create_directory(part, error);
-  if (error) return failed(error.message());
+  if (::mkdir(part.c_str(), is_shared_with_group(fs::path(path).parent_path()) ? 0750 : 0700) != 0)
+    return failed(std::generic_category().message(errno));
   Bytes bytes = 0;
   const auto add = [&](const std::string& name, std::string_view text) {
     std::ofstream out(part + "/" + name, std::ios::binary);

@@ -48,8 +48,9 @@ TEST_F(HireTest, WorkersListenAndEndWithTheConnection) {
         coordinator.ask<wire::WorkersHired>(1, wire::HireWorkers{.first = 4, .count = 2, .data = "npy:digits/{worker}"});
     ASSERT_TRUE(hired) << hired.error().message;
     EXPECT_THAT(hired->ports, ElementsAre(4101, 4102));
-    EXPECT_EQ(said("words"),
-              "worker --quiet --root " + folder_ + "/data --data npy:digits/{worker} --listen 127.0.0.1 --first 4 --count 2\n");
+    EXPECT_EQ(said("words"), "worker --quiet --root " + folder_ +
+                                 "/data --data npy:digits/{worker} --listen 127.0.0.1 --first 4 --count 2 "
+                                 "--coordinator=coordinator --name=camera\n");
     process = std::stoi(said("pid"));
     EXPECT_EQ(::kill(process, 0), 0);
     // One run for each connection.

@@ -18,6 +18,7 @@
 #include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/private_file.h"
 #include "models/model/trackable.h"
 #include "runtime/events/stored_result.h"
 #include "runtime/events/stream_format.h"
@@ -256,7 +257,7 @@ void NodeSinks::save_counters(bool is_forced) {
   std::string text = counters_text(all);
   saved_at_ = now;
   // A disk that takes nothing is reported by the result store.
-  if (text == saved_ || !write_file_atomic(counters_file_, text)) return;
+  if (text == saved_ || !write_private_file(counters_file_, text)) return;
   saved_ = std::move(text);
   saved_lost_ = lost;
 }

@@ -11,6 +11,7 @@
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/private_file.h"
 #include "core/platform/wall_time.h"
 #include "runtime/alarms/alarm_file.h"
 
@@ -396,7 +397,7 @@ void AlarmStep::save(SteadyTime now) {
   save_due_ = now + std::chrono::seconds(2 + text.size() / kSavedBytesPerSecond);
   if (std::error_code ignored; text == kAlarmFileHead)
     std::filesystem::remove(file_, ignored);
-  else if (!write_file_atomic(file_, text))
+  else if (!write_private_file(file_, text))
     is_changed_ = true;
 }
 

@@ -6,10 +6,12 @@
 #include <ranges>
 #include <utility>
 
+#include <fcntl.h>
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
 #include "core/base/guard.h"
+#include "core/platform/descriptor.h"
 #include "core/platform/files.h"
 
 namespace tideline::alarms {
@@ -98,6 +100,7 @@ Status ReadingArchive::append(const Series& series, const BatchesBySensor& senso
   }
   for (const auto& [sensor, batches] : sensors)
     for (const series::KeptBatch& batch : batches) series::append_kept_batch(batch, bytes);
+  const Descriptor created(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   if (std::ofstream(path, std::ios::binary | std::ios::app) << bytes << std::flush) return {};
   if (std::error_code ignored; fs::file_size(path, ignored) == 0) fs::remove(path, ignored);
   return Error{ErrorCode::kOverloaded, "cannot write " + std::exchange(path, "")};

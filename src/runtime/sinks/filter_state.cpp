@@ -5,6 +5,7 @@
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "core/platform/files.h"
+#include "core/platform/private_file.h"
 #include "runtime/sinks/event_json.h"
 
 namespace tideline::answers {
@@ -75,7 +76,7 @@ void FilterState::save() {
   std::error_code failure;
   if (reported.empty()) {
     std::filesystem::remove(path_, failure);
-  } else if (!write_file_atomic(path_, write_json(Json{{"version", kFilterStateVersion}, {"reported", reported}}))) {
+  } else if (!write_private_file(path_, write_json(Json{{"version", kFilterStateVersion}, {"reported", reported}}))) {
     return;  // tried again at the next interval
   }
   if (!failure) saved_ = std::move(reported);

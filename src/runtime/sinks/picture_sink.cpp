@@ -87,10 +87,8 @@ class PictureSink : public Sink {
     const std::string path = folder_ + "/" + name;
     const std::string part = path + ".part";
     std::error_code error;
-    // A folder with the set-group-ID bit is meant to be shared with its group.
-    const bool is_shared = (fs::status(folder_, error).permissions() & fs::perms::set_gid) != fs::perms::none;
-    error.clear();
-    const int created = ::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, is_shared ? 0640 : 0600);
+    const int created =
+        ::open(part.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, is_shared_with_group(folder_) ? 0640 : 0600);
     std::FILE* const file = created < 0 ? nullptr : ::fdopen(created, "w");
     if (file == nullptr || std::fwrite(jpeg.data(), 1, jpeg.size(), file) != jpeg.size())
       error = {errno, std::generic_category()};

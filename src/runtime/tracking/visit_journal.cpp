@@ -13,6 +13,7 @@
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/private_file.h"
 #include "core/platform/wall_time.h"
 #include "runtime/sinks/event_json.h"
 
@@ -169,7 +170,7 @@ void VisitJournal::append(const std::string& lines) {
 void VisitJournal::rewrite() {
   std::string text;
   for (const auto& [id, line] : open_) text += line;
-  is_incomplete_ = text.empty() ? ::unlink(path_.c_str()) != 0 && errno != ENOENT : !write_file_atomic(path_, text);
+  is_incomplete_ = text.empty() ? ::unlink(path_.c_str()) != 0 && errno != ENOENT : !write_private_file(path_, text);
   if (!is_incomplete_) file_bytes_ = text.size();
 }
 

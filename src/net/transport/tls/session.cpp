@@ -22,7 +22,8 @@ std::pair<std::string_view, std::string_view> rejection_of(int alert) {
     case SSL_AD_CERTIFICATE_REQUIRED: return {"it requires a certificate", ""};
     case SSL_AD_CERTIFICATE_EXPIRED:
       return {"our certificate has expired by its clock", "renew the certificate, or correct that clock"};
-    case SSL_AD_CERTIFICATE_REVOKED: return {"our certificate has been revoked", "issue a new one"};
+    case SSL_AD_CERTIFICATE_REVOKED:
+      return {"our certificate has been revoked", "replace the revoked certificate, or invite its machine again"};
     case SSL_AD_UNKNOWN_CA:
     case SSL_AD_DECRYPT_ERROR: return {"our certificate is from another authority", "use trust folders of one authority"};
     case SSL_AD_UNSUPPORTED_CERTIFICATE: return {"our certificate lacks the usage 'client auth' or 'server auth'", ""};
