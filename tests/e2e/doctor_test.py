@@ -104,9 +104,9 @@ class Doctor(Case):
             ("foreign", "certificate"): "error.*another authority",
             ("late", "certificate"): "warning.*expires in (2 days|48 h).*trust issue DIR late --role node",
             ("expired", "certificate"): "error.*expired on.*renew",
-            ("revoked", "certificate"): "error.*revoked; issue",
+            ("revoked", "certificate"): "error.*revoked; replace",
             ("wanted", "certificate"): "error.*node 'impostor'.*trust issue DIR wanted",
-            ("plain", "certificate"): "error.*without TLS.*--trust"})
+            ("plain", "certificate"): "error.*another authority"})
 
     def test_a_server_with_a_callers_certificate(self):
         self.issue("server", "caller")
@@ -159,16 +159,16 @@ class Doctor(Case):
         self.assert_findings(self.doctor(8), {("full", "disk"): r"error: 8\.\d+ MB free.*--store",
                                               ("low", "disk"): "warning: 52"})
 
-    def test_plain_nodes_beyond_loopback(self):
+    def test_a_node_that_is_open_to_a_network(self):
         # In a namespace, so that no port opens on this machine's network.
         script = 'ip link set lo up && ip address add 192.0.2.1/32 dev lo && exec "$@"'
         prefix = ["unshare", "--net", "sh", "-c", script, "sh"]
         if subprocess.run([*prefix, "true"], capture_output=True, check=False).returncode != 0:
-            print("NOT TESTED: a plain node beyond loopback in `doctor` needs a network namespace")
+            print("NOT TESTED: an open node beyond loopback in `doctor` needs a network namespace")
             self.skipTest("no network namespaces")
-        self.node("open", prefix=prefix, host="192.0.2.1")
+        self.node("open", "--open-to", "192.0.2.0/24", prefix=prefix, host="192.0.2.1")
         self.assert_findings(self.doctor(0, prefix=["nsenter", f"--net=/proc/{self.services['open'].process.pid}/ns/net"]),
-                             {("open", "certificate"): "warning: accepts plain connections at 192.0.2.1.*--trust"})
+                             {("open", "certificate"): "note: is open to 192.0.2.0/24"})
 
     def test_links_against_the_file(self):
         self.node("gateway", "--link", "server=rtt:30ms,bandwidth:4Mbit/s,back:4Mbit/s")

@@ -17,7 +17,7 @@ class IdentityQuotas(Case):
         for flag, value in too_large.items():
             with self.subTest(flag=flag):
                 node = f"node --listen 127.0.0.1:0 {flag} {value}"
-                self.assertIn(f"{flag} needs --trust", self.tideline(node, exit_code=3).output)
+                self.assertIn(f"{flag} must be", self.tideline(node, exit_code=3).output)
                 self.assertIn(f"{flag} must be", self.tideline(f"{node} --trust edge", exit_code=3).output)
 
     def test_roles_and_quotas_reach_the_exit_code(self):

@@ -135,7 +135,7 @@ class Tls(Case):
     def test_a_node_must_prove_its_planned_name_on_every_hop(self):
         for addresses, reason in (({"gateway": self.nodes["server"], "server": self.nodes["gateway"]}, "found that of node"),
                                   ({"gateway": self.nodes["gateway"], "cloud": self.nodes["server"]}, "'cloud'"),
-                                  (self.plain, "does not use TLS"),
+                                  (self.plain, "is from another authority"),
                                   ({"gateway": self.nodes["gateway"], "server": self.plain["server"]}, "'server'")):
             with self.subTest(addresses=addresses):
                 self.write_cluster("wrong.yaml", addresses)

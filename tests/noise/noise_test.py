@@ -224,7 +224,8 @@ class Plans(NoiseTest):
         self.tideline(f"profile {self.model} {options}")
         self.assert_secret_stayed()
         self.tideline(f"profile m.onnx --input x.npy {options}")
-        self.assertTrue(self.relays["server"].has_seen(SECRET[0, :4].tobytes()), "the server did not measure")
+        self.assertTrue(list(self.folder.glob("site.yaml.profiles/*server*")), "the server did not measure")
+        self.assert_secret_stayed()
 
     def test_a_second_model_keeps_the_crops_private(self):
         self.start_site(["camera"], ["server"], slowdown=1)

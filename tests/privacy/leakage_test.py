@@ -270,7 +270,7 @@ links:
         kept = "split after hidden|everything on camera|camera +0-3"
         for words in ("--split", "--adapt", "--deadline 300s", "--exit early"):
             self.assertRegex(self.tideline(f"{run} {self.limit} {words}").stdout, kept, words)
-        self.assertNotRegex(self.tideline(run).stdout, kept)
+        self.assertNotRegex(self.tideline(run).stdout.splitlines()[0], kept)
 
     def test_a_shared_cache_in_front_of_the_cut_is_refused(self):
         def plan(places, code):

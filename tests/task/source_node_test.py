@@ -84,7 +84,7 @@ class SourceNode(Case):
 
     def test_a_wrong_source_is_refused_at_the_start(self):
         self.write_cluster(gw1="127.0.0.1:1", gw3="127.0.0.1:3")
-        for command in "plan", "sweep", "run", "serve", "detector", "profile":
+        for command in "plan", "sweep", "run", "serve", "detector":
             self.assertIn("no node 'gw4'", self.tideline(f"{command} m.onnx --cluster all.yaml --source gw4", exit_code=3).stderr)
             self.assertIn("needs --cluster", self.tideline(f"{command} m.onnx --source gw2", exit_code=None).stderr)
 

@@ -116,7 +116,7 @@ bool owns_sources(const NodeOptions& node, const std::string& name) {
 
 Status may_use_sources(const NodeOptions& node, const trust::Identity* peer, const wire::Hello& hello,
                        const Principal& principal) {
-  if (hello.role == wire::Role::kNode)
+  if (hello.role == wire::Role::kNode && hello.name == node.name)
     return denied(
         fmt::format("the cameras, sensors and sinks of node '{}' need a direct connection from their owner", node.name));
   for (const std::string& name : {principal.name, peer != nullptr ? peer->name : std::string()})

@@ -48,8 +48,8 @@ Result<Principal> principal_of(const trust::Identity* peer, const wire::Hello& h
 Principal as_known_to(const NodeOptions& node, Principal principal);
 // Whether this certificate name may use the cameras, sensors and sinks of a node. An empty one may.
 bool owns_sources(const NodeOptions& node, const std::string& name);
-// Any node can claim an originator, and have others pass that claim on. So the peer must own them as well as the originator, and
-// a connection that forwards never does.
+// Any node can claim an originator. So the peer must own them as well as the originator, and the node cannot be made to forward
+// such a claim to itself.
 Status may_use_sources(const NodeOptions& node, const trust::Identity* peer, const wire::Hello& hello,
                        const Principal& principal);
 // kPermissionDenied, naming the role needed. kCorrupt if the decision depends on a meta that cannot be decoded.
