@@ -373,19 +373,14 @@ class Clusters(WheelCase):
         self.assertGreater(result.attempted, 0)
         self.assertEqual(result.failed, 0)
 
-    def test_the_options_of_the_service_guide_start_a_fleet(self):
+    def test_the_service_guide_monitors_a_fleet(self):
         page = (ROOT / "docs/operate/service.md").read_text()
-        options = dict(re.findall(r'^# /etc/default/tideline-(\w+)\nOPTIONS="(.*)"$', page, re.M))
-        run(COMMAND, "trust", "init", "ca", cwd=self.folder)
-        for name, role, folder in (("gateway", "node", "gateway"), ("site", "caller", "trust")):
-            run(COMMAND, "trust", "issue", "ca", name, "--role", role, "--out", folder, cwd=self.folder)
-        self.assertIn("--trust", options["node"])
-        shutil.copy(self.cluster("gateway", trust=True), self.folder / "cluster.yaml")
+        shutil.copy(self.cluster("gateway"), self.folder / "cluster.yaml")
         (self.folder / "fleet.yaml").write_text(json.dumps({
             "version": 1, "cluster": "cluster.yaml",
             "models": [{"name": "m", "file": self.model("(float[4] x) => (float[4] y) { y = Neg(x) }").name}],
             "tasks": [{"name": "t", "model": "m", "source": "gateway", "rate": "1/s", "deadline": "20s"}]}))
-        self.new_command(f"fleet up fleet.yaml {options['fleet']} --dashboard off --profile-time 1", ready="1 of 1 tasks run",
+        self.new_command("fleet up fleet.yaml --dashboard off --profile-time 1", ready="1 of 1 tasks run",
                          program=COMMAND).start()
         status = re.search(r"tideline (status .*)", page)[1].replace("/var/lib/tideline-fleet", str(self.folder))
         self.assertIn("gateway", run(COMMAND, *status.split()).stdout)

@@ -215,12 +215,11 @@ class ServiceGuide(unittest.TestCase):
         self.guest.run(f"systemctl stop {FLEET}")
 
     def run_another_fleet(self):
-        self.guest.run(f"""tideline trust init authority
-                           tideline trust issue authority gateway --role node --out /var/lib/{NODE}/trust
-                           tideline trust issue authority site --role caller --out {SITE}/trust
-                           cp /mnt/{{cluster.yaml,fleet.yaml,detector.onnx,door.jpg,yard.mp4}} {SITE}
-                           chown -R {NODE}: /var/lib/{NODE}
+        self.guest.run(f"""cp /mnt/{{cluster.yaml,fleet.yaml,detector.onnx,door.jpg,yard.mp4}} {SITE}
                            chown -R {FLEET}: {SITE}""")
+        invite, join = block(GUIDE, "trust join").splitlines()
+        self.type(f"{invite} >/tmp/invitation & until grep tljoin1 /tmp/invitation; do sleep 1; done | {join}; wait $!")
+        self.set_options(FLEET, 'OPTIONS=""')
         for name, line in re.findall(r"^# /etc/default/(\S+)\n(.*)$", block(GUIDE, "OPTIONS="), re.M):
             self.set_options(name, line)
         *commands, follow = block(GUIDE, "journalctl").splitlines()
@@ -240,7 +239,8 @@ class ServiceGuide(unittest.TestCase):
         self.assertIn(f"{SITE} is kept", self.type(f"sudo {quoted('apt purge')} -y tideline"))
         self.assertEqual([self.unit(name)["ActiveState"] for name in (NODE, FLEET)], ["inactive", "inactive"])
         self.assertEqual(self.guest.run("find /etc /usr -name '*tideline*'; grep -l '^tideline' /proc/*/comm || true"), "")
-        self.guest.run(f"id {NODE}; id {FLEET}; test -s {SITE}/fleet.yaml.state; test -s /var/lib/{NODE}/trust/key.pem")
+        self.guest.run(f"id {NODE}; id {FLEET}; test -s {SITE}/fleet.yaml.state")
+        self.guest.run(f"test -s /var/lib/{NODE}/.local/state/tideline/trust/joined/key.pem")
 
     def test_the_guide(self):
         for step in (self.install, self.move_a_site_to_the_service, self.reload, self.restart_after_a_kill, self.invite_a_machine,
