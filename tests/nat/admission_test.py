@@ -140,6 +140,14 @@ class Invitation(Machines):
         self.assertIn("has joined another cluster", refusal)
         self.on("gateway", "status cluster.yaml")
 
+        unused = token_of("gateway")
+        self.on("gateway", "fleet invite server --out folder")
+        self.wait_for("the old server stays", lambda: "revoked" in self.on("gateway", "status cluster.yaml", exit_code=None).output)
+        self.assertIn("revoked", self.on("third", join, "--out", "late", input=unused, exit_code=DENIED).stderr)
+        with self.hosts["gateway"].entered():
+            self.assertIn("[::1]:7410", self.new_command("fleet invite other --listen ::1", ready="trust join",
+                                                         env=self.home("gateway")).start().output)
+
     def test_the_gateways_node_renews_and_revokes(self):
         self.admit()
         authority = self.folder / "gateway.home/.local/state/tideline/trust/authority"

@@ -1,13 +1,12 @@
 #include "net/access/account_invitation.h"
 
-#include <utility>
-
 #include <fmt/format.h>
 
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "net/access/account.h"
 #include "net/access/account_upkeep.h"
+#include "net/access/succession.h"
 #include "net/authority/issuer_address.h"
 #include "net/authority/own_authority.h"
 #include "net/trust/names.h"
@@ -37,39 +36,13 @@ Result<authority::TokenRecord> record_of(const authority::Token& token) {
   return std::move(records.front());
 }
 
-// A name is one machine, so a token that was printed for it earlier must not admit a second.
-Status revoke_earlier_tokens(const authority::Authority& own, const std::string& node) {
-  TIDELINE_TRY(auto ledger, authority::Ledger::open(own.folder()));
-  TIDELINE_TRY(auto records, ledger.tokens());
-  for (authority::TokenRecord& record : records) {
-    if (record.grant.subject.name != node || !record.serial.empty() || std::exchange(record.revoked, true)) continue;
-    TIDELINE_CHECK_OK(ledger.add(record));
-  }
-  return {};
-}
-
-// The same for who has joined under that name earlier, perhaps with a stolen token.
-Status revoke_earlier_members(const authority::TokenRecord& used) {
-  TIDELINE_TRY(const std::string folder, authority::account_trust_folder());
-  TIDELINE_TRY(const authority::Authority own, authority::open_own_authority(folder));
-  const auto records = [&]() -> Result<std::vector<authority::TokenRecord>> {
-    TIDELINE_TRY(auto ledger, authority::Ledger::open(own.folder()));
-    return ledger.tokens();
-  }();
-  TIDELINE_CHECK_OK(records);
-  for (const authority::TokenRecord& record : *records)
-    if (record.grant.subject.name == used.grant.subject.name && !record.serial.empty() && record.hash != used.hash)
-      TIDELINE_CHECK_OK(own.revoke_serial(record.serial));
-  return {};
-}
-
 }  // namespace
 
 Result<Invitation> invite(const std::string& node, const std::string& listen) {
   TIDELINE_TRY(const std::string folder, inviting_folder(node));
   TIDELINE_TRY(const Address issuer, authority::choose_issuer(folder, listen));
   TIDELINE_TRY(const authority::Authority own, authority::open_own_authority(folder));
-  TIDELINE_CHECK_OK(revoke_earlier_tokens(own, node));
+  TIDELINE_CHECK_OK(revoke_unused_tokens(own, node));
   TIDELINE_TRY(authority::Token token,
                own.make_token({{node, trust::Role::kNode}, authority::kRenewedLifetime}, authority::kTokenLifetime));
   TIDELINE_TRY(const auto lock, authority::FolderLock::take(folder));
@@ -80,8 +53,9 @@ Result<Invitation> invite(const std::string& node, const std::string& listen) {
 Status invite_by_folder(const std::string& node, const std::string& out) {
   TIDELINE_TRY(const std::string folder, inviting_folder(node));
   TIDELINE_TRY(const authority::Authority own, authority::open_own_authority(folder));
-  TIDELINE_CHECK_OK(own.issue({{node, trust::Role::kNode}, authority::kManualLifetime}, out));
-  return {};
+  TIDELINE_CHECK_OK(revoke_unused_tokens(own, node));
+  TIDELINE_TRY(const trust::Identity issued, own.issue({{node, trust::Role::kNode}, authority::kManualLifetime}, out));
+  return revoke_predecessors(own, issued);
 }
 
 Status wait_until_joined(const Invitation& invitation, const CancelToken& cancel) {
@@ -90,7 +64,7 @@ Status wait_until_joined(const Invitation& invitation, const CancelToken& cancel
     TIDELINE_TRY(const authority::TokenRecord record, record_of(invitation.token));
     if (!record.serial.empty()) {
       cancel.wait_for(kReplyTime);
-      return revoke_earlier_members(record);
+      return {};
     }
     if (trust::wall_now() > record.expires)
       return with_fix({ErrorCode::kDeadlineExceeded, "the token has expired unused"}, "repeat the invitation");

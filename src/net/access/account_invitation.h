@@ -20,8 +20,8 @@ struct Invitation {
 Result<Invitation> invite(const std::string& node, const std::string& listen);
 // For a machine that cannot reach this one: writes its trust folder, which does not renew.
 Status invite_by_folder(const std::string& node, const std::string& out);
-// Runs the issuer, unless a service of the account does, until the token has been used, and then revokes who has had that name
-// before. kDeadlineExceeded once the token has expired, kUnauthenticated if it is revoked, kCancelled.
+// Runs the issuer, unless a service of the account does, until the token has been used. kDeadlineExceeded once it has expired,
+// kUnauthenticated if it is revoked, kCancelled.
 Status wait_until_joined(const Invitation& invitation, const CancelToken& cancel);
 
 }  // namespace tideline::account

@@ -45,10 +45,11 @@ class AccessTrust final : public LinkTrust {
                                            : "if that machine is yours, run " + command + " there";
     if (account::joined_identity())
       return fmt::format("run `tideline fleet invite {}` on the machine that has invited this one", node);
-    const std::string admit = fmt::format("if that node is new, admit it with {}", command);
+    std::string admit = fmt::format("if that node is new, admit it with {}", command);
     if (account::has_invited()) return admit;
     return admit +
-           ". If this machine or account is the new one, run `tideline fleet invite NAME` on that cluster's gateway, or use "
+           ". If this machine or account is the new one, run `tideline fleet invite NAME --listen ADDRESS` on that cluster's "
+           "gateway, or use "
            "--trust (docs/operate/security.md)";
   }
 

@@ -1,5 +1,7 @@
 #include "net/authority/issuer_address.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "core/platform/command_folder.h"
@@ -10,6 +12,7 @@
 namespace tideline::authority {
 
 Result<Address> with_default_port(const std::string& text, std::uint16_t port) {
+  if (!text.starts_with('[') && std::ranges::count(text, ':') > 1) return parse_address(fmt::format("[{}]:{}", text, port));
   const bool has_port = !text.ends_with(']') && text.find(':') != std::string::npos;
   TIDELINE_TRY(Address address, parse_address(has_port ? text : fmt::format("{}:{}", text, port)));
   if (text.empty() || text.starts_with(':')) address.host.clear();

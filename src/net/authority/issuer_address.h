@@ -11,7 +11,7 @@ namespace tideline::authority {
 
 inline constexpr std::uint16_t kIssuerPort = 7410;
 
-// [HOST][:PORT]. The host stays empty if the text has none.
+// [HOST][:PORT], or an IPv6 address without brackets. The host stays empty if the text has none.
 Result<Address> with_default_port(const std::string& text, std::uint16_t port);
 // The address that --listen names, if this machine can listen there; without it, the one that `folder` has stored.
 Result<Address> choose_issuer(const std::string& folder, const std::string& listen);

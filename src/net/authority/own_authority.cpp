@@ -44,7 +44,7 @@ Result<std::string> own_trust_folder(const std::string& folder, std::string_view
   const fs::path list = file_in(draft, trust::kRevokedFile);
   std::error_code error;
   fs::remove_all(draft, error);
-  TIDELINE_CHECK_OK(authority.issue({subject, kRootLifetime / 2}, draft));
+  TIDELINE_CHECK_OK(authority.issue({subject, kOwnLifetime}, draft));
   fs::remove(list, error);
   fs::create_symlink(fs::path("..") / kOwnAuthorityFolder / trust::kRevokedFile, list, error);
   if (!error) fs::remove_all(out, error);

@@ -10,6 +10,7 @@ namespace tideline::authority {
 
 // In the folder that is given below.
 inline constexpr std::string_view kOwnAuthorityFolder = "authority";
+inline constexpr Seconds kOwnLifetime = kRootLifetime / 2;
 
 // `trust` in the account's state folder. It is not created.
 Result<std::string> account_trust_folder();

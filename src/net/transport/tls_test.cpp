@@ -127,6 +127,7 @@ TEST_F(Tls, APlainNodeIsRecognised) {
   EXPECT_EQ(connection.error().code, ErrorCode::kUnauthenticated);
   EXPECT_THAT(connection.error().message, HasSubstr("does not use TLS"));
   EXPECT_THAT(connection.error().fix, HasSubstr("upgrade.md"));
+  node.wait();
 }
 
 TEST_F(Tls, APinnedClientAcceptsOnlyItsAuthority) {

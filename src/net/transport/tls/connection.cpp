@@ -44,7 +44,7 @@ std::string TlsConnection::caller_host() const {
   return read_name(descriptor(), address.get(), &address.size) == 0 ? tcp::numeric(address).host : "ADDRESS";
 }
 
-Error TlsConnection::with_admission(Error error, LinkTrust& link_trust) {
+Error TlsConnection::with_admission(const Error& error, LinkTrust& link_trust) {
   const std::string node = session_.unknown_node();
   const std::string fix = node.empty() ? "" : link_trust.how_to_admit(side_, node, caller_host());
   return fix.empty() ? error : with_fix({error.code, cause_of(error)}, fix);

@@ -41,7 +41,7 @@ class TlsConnection final : public Connection {
  private:
   Status flush(SteadyTime deadline);
   Status check_first_byte(std::byte first, SteadyTime deadline);
-  Error with_admission(Error error, LinkTrust& link_trust);
+  Error with_admission(const Error& error, LinkTrust& link_trust);
   std::string caller_host() const;
   Status review_peer();
 
