@@ -20,6 +20,7 @@
 #include "control/tasks/fleet_models.h"
 #include "control/watch/model_choice.h"
 #include "core/base/limits.h"
+#include "core/base/text.h"
 #include "core/platform/command_folder.h"
 #include "core/platform/local_socket.h"
 #include "core/platform/open_files.h"

@@ -1,5 +1,5 @@
-// In an account's authority a name is one machine: whoever gets a certificate ends all earlier credentials of that name, which
-// may have been stolen. Stateless; thread-safe.
+// In an account's authority a name is one machine: an invitation ends its earlier tokens, and a new certificate its earlier
+// ones, which may have been stolen. Stateless; thread-safe.
 #pragma once
 
 #include <string>
