@@ -195,7 +195,7 @@ TEST_F(LocalTest, ACallerReachesTheSourceAlone) {
     wire::Hello hello;
     hello.role = wire::Role::kCaller;
     hello.session = wire::random_session_id();
-    hello.name = "test";
+    hello.name = "caller";
     return channel.greet(hello, deadline).has_value();
   };
   EXPECT_TRUE(greets(cluster.nodes[0].host, cluster.nodes[0].port, soon()));
