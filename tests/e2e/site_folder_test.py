@@ -428,6 +428,32 @@ class Sites(Commands):
         self.assertEqual(json.loads(last()[released])["availability"],
                          [{"topic": "tideline/status"}, {"topic": "tideline/pump/status"}])
 
+    def test_a_new_certificate_revokes_the_earlier_ones_of_its_name(self):
+        watch = self.start(BINARY, "watch", "yolov8n.onnx", self.camera() + "/mjpeg", "--site", "home", "--rate", "1",
+                           "--events", "events.jsonl", *OFF)
+        self.wait_until(watch, lambda: self.events("events.jsonl"))
+        issuer, address = f"127.0.0.1:{self.reserve_port()}", f"127.0.0.1:{self.reserve_port()}"
+
+        def invite(*options):
+            return self.tideline("fleet invite home server --address", address, *options, "-o", "json").json()["token"]
+
+        def join(token, exit_code):
+            (self.folder / "token").write_text(token)
+            self.tideline("trust join", issuer, "--token-file", "token", "--out", token[-8:], exit_code=exit_code)
+
+        def valid_certificates():
+            with contextlib.closing(sqlite3.connect(self.folder / "home/trust/authority/ledger.sqlite")) as ledger:
+                return ledger.execute("SELECT count(*) FROM certificates WHERE name = 'server' AND revoked IS NULL").fetchone()[0]
+
+        invite("--out", "first")
+        invite("--out", "second")
+        self.assertEqual(valid_certificates(), 1)
+        replaced, token = invite("--listen", issuer), invite("--listen", issuer)
+        self.logged(watch, "(invited nodes join)")
+        join(replaced, 6)
+        join(token, 0)
+        self.assertEqual(valid_certificates(), 1)
+
     def test_a_withdrawn_invitation_is_worthless(self):
         command = (BINARY, "watch", "yolov8n.onnx", self.camera() + "/mjpeg", "--site", "home", "--rate", "1", *OFF)
         watch = self.start(*command, "--events", "events.jsonl")

@@ -17,6 +17,7 @@
 #include "net/transport/transport.h"
 #include "net/trust/certificate.h"
 #include "net/trust/credentials.h"
+#include "net/trust/names.h"
 
 namespace tideline::site {
 namespace {
@@ -152,7 +153,8 @@ Status create_trust(const std::string& folder, const std::string& node) {
   const std::string own = path_in(folder, kTrustFolder);
   TIDELINE_CHECK_OK(authority::open_own_authority(own));
   TIDELINE_CHECK_OK(authority::own_trust_folder(own, "node", {node, trust::Role::kNode}));
-  TIDELINE_CHECK_OK(authority::own_trust_folder(own, "coordinator", {"coordinator", trust::Role::kCaller}));
+  TIDELINE_CHECK_OK(
+      authority::own_trust_folder(own, trust::kCoordinator, {std::string(trust::kCoordinator), trust::Role::kCaller}));
   return {};
 }
 

@@ -18,7 +18,9 @@
 #include "core/yaml_edit/yaml_edit.h"
 #include "net/authority/authority.h"
 #include "net/authority/issuer_address.h"
+#include "net/authority/succession.h"
 #include "net/trust/credentials.h"
+#include "net/trust/names.h"
 #include "planning/cluster/monthly_budget.h"
 #include "planning/fleet/task_check.h"
 
@@ -147,7 +149,7 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request, 
   const Cluster& cluster = fleet.cluster;
   TIDELINE_CHECK_OK(check_can_invite(folder, cluster, settings));
   const std::string name = request.name.empty() ? unused_name(cluster, pending_invitations(folder)) : request.name;
-  if (!is_name(name) || name == settings.own_node || name == "coordinator")
+  if (!is_name(name) || name == settings.own_node || name == trust::kCoordinator)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("'{}' cannot name the new node: expected {}, other than {} and coordinator", printable(name),
                              kNameRule, settings.own_node)};
@@ -183,16 +185,15 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request, 
   TIDELINE_CHECK_OK(create_trust(folder, settings.own_node));
   TIDELINE_TRY(const auto authority, authority::Authority::open(path_in(folder, kAuthorityFolder)));
   Invited invited{.name = name, .command = node_command(address, issuer, request.out), .token = {}, .is_member = is_member};
-  const authority::Subject subject{name, trust::Role::kNode};
   // The new file must not revive an earlier invitation of this name.
   TIDELINE_CHECK_OK(revoke_withdrawn(folder, fleet.cluster_file));
   std::string credential;
   if (issuer) {
-    TIDELINE_TRY(const auto token, authority.make_token({subject, authority::kRenewedLifetime}, authority::kTokenLifetime));
+    TIDELINE_TRY(const auto token, authority::invite_by_token(authority, name));
     invited.token = format_token(token);
     credential = sha256(token.secret).hex();
   } else {
-    TIDELINE_TRY(const trust::Identity issued, authority.issue({subject, authority::kManualLifetime}, request.out));
+    TIDELINE_TRY(const trust::Identity issued, authority::invite_by_folder(authority, name, request.out));
     credential = issued.serial;
   }
   TIDELINE_TRY(const auto lock, authority::FolderLock::take(path_in(folder, kTrustFolder)));

@@ -138,7 +138,8 @@ Status Reception::follow_issuer_address() {
   const authority::IssuerHooks hooks{
       .on_join = [this](const trust::Identity& joined, const std::string& peer) { record_host(folder_, joined.name, peer); },
       .on_refresh = [this](const trust::Identity& holder, const std::string& peer) { see(holder, peer); },
-      .check_member = [this](const trust::Identity& holder) { return check_member(cluster_file_, holder); }};
+      .check_member = [this](const trust::Identity& holder) { return check_member(cluster_file_, holder); },
+      .has_one_node_per_name = true};
   TIDELINE_TRY(issuer_, authority::RunningIssuer::start(std::move(authority), *address, hooks));
   log(LogLevel::kInfo, "invited nodes join and renew their certificates at " + to_string(*address));
   return {};

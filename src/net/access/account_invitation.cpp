@@ -6,9 +6,9 @@
 #include "core/base/text.h"
 #include "net/access/account.h"
 #include "net/access/account_upkeep.h"
-#include "net/access/succession.h"
 #include "net/authority/issuer_address.h"
 #include "net/authority/own_authority.h"
+#include "net/authority/succession.h"
 #include "net/trust/names.h"
 
 namespace tideline::account {
@@ -42,9 +42,7 @@ Result<Invitation> invite(const std::string& node, const std::string& listen) {
   TIDELINE_TRY(const std::string folder, inviting_folder(node));
   TIDELINE_TRY(const Address issuer, authority::choose_issuer(folder, listen));
   TIDELINE_TRY(const authority::Authority own, authority::open_own_authority(folder));
-  TIDELINE_CHECK_OK(revoke_unused_tokens(own, node));
-  TIDELINE_TRY(authority::Token token,
-               own.make_token({{node, trust::Role::kNode}, authority::kRenewedLifetime}, authority::kTokenLifetime));
+  TIDELINE_TRY(authority::Token token, authority::invite_by_token(own, node));
   TIDELINE_TRY(const auto lock, authority::FolderLock::take(folder));
   TIDELINE_CHECK_OK(authority::write_issuer(folder, issuer));
   return Invitation{issuer, std::move(token)};
@@ -53,9 +51,8 @@ Result<Invitation> invite(const std::string& node, const std::string& listen) {
 Status invite_by_folder(const std::string& node, const std::string& out) {
   TIDELINE_TRY(const std::string folder, inviting_folder(node));
   TIDELINE_TRY(const authority::Authority own, authority::open_own_authority(folder));
-  TIDELINE_CHECK_OK(revoke_unused_tokens(own, node));
-  TIDELINE_TRY(const trust::Identity issued, own.issue({{node, trust::Role::kNode}, authority::kManualLifetime}, out));
-  return revoke_predecessors(own, issued);
+  TIDELINE_CHECK_OK(authority::invite_by_folder(own, node, out));
+  return {};
 }
 
 Status wait_until_joined(const Invitation& invitation, const CancelToken& cancel) {

@@ -5,7 +5,6 @@
 #include "core/base/guard.h"
 #include "core/base/log.h"
 #include "net/access/account.h"
-#include "net/access/succession.h"
 #include "net/authority/issuer.h"
 #include "net/authority/issuer_address.h"
 #include "net/authority/own_authority.h"
@@ -15,15 +14,6 @@ namespace tideline::account {
 namespace {
 
 constexpr std::chrono::seconds kUpkeepPeriod{2};
-
-void end_predecessors(const trust::Identity& joined, const std::string& /*peer*/) {
-  const auto revoked = [&]() -> Status {
-    TIDELINE_TRY(const std::string folder, authority::account_trust_folder());
-    TIDELINE_TRY(const authority::Authority own, authority::open_own_authority(folder));
-    return revoke_predecessors(own, joined);
-  }();
-  if (!revoked) log(LogLevel::kWarning, "cannot revoke the earlier holders of '" + joined.name + "': " + revoked.error().message);
-}
 
 }  // namespace
 
@@ -63,7 +53,7 @@ Status Upkeep::poll() {
   // Another process of the account has the port.
   if (!make_tcp_transport({})->listen(*address)) return {};
   TIDELINE_TRY(authority::Authority own, authority::open_own_authority(folder));
-  TIDELINE_TRY(issuer_, authority::RunningIssuer::start(std::move(own), *address, {.on_join = end_predecessors}));
+  TIDELINE_TRY(issuer_, authority::RunningIssuer::start(std::move(own), *address, {.has_one_node_per_name = true}));
   return {};
 }
 

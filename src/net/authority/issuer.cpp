@@ -6,6 +6,7 @@
 #include "core/base/guard.h"
 #include "core/platform/private_file.h"
 #include "net/authority/folder.h"
+#include "net/authority/succession.h"
 #include "net/transport/tls.h"
 #include "net/trust/credentials.h"
 #include "net/trust/revocations.h"
@@ -142,6 +143,7 @@ Result<std::string> Issuer::certificate_for(const Request& request, const Connec
   if (!request.join && (peer == nullptr || trust::wall_now() < renewal_time(*peer))) return std::string();
   TIDELINE_TRY(const CertificateRecord record, request.join ? authority_.redeem(*request.join) : authority_.renew(peer->serial));
   const trust::Identity& issued = record.identity;
+  if (request.join && hooks_.has_one_node_per_name) TIDELINE_CHECK_OK(revoke_predecessors(authority_, issued));
   if (!request.join && issued.serial == peer->serial) return std::string();
   log(LogLevel::kInfo,
       fmt::format("{} '{}' {} from {}: serial {}, valid until {}", to_string(issued.role), issued.name,

@@ -21,6 +21,7 @@ struct IssuerHooks {
   OnHost on_join = nullptr;
   OnHost on_refresh = nullptr;         // only for a host that has presented a valid certificate
   MemberCheck check_member = nullptr;  // before a late renewal
+  bool has_one_node_per_name = false;  // a node that joins revokes its predecessors (succession.h)
 };
 
 class Issuer {
