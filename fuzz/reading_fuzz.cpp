@@ -3,11 +3,11 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "models/autoconfig/hub_files.h"
-#include "models/autoconfig/python_text.h"
-#include "models/autoconfig/rfdetr_metadata.h"
 #include "models/input/normalisation.h"
 #include "models/output/labels.h"
+#include "models/stated/hub_files.h"
+#include "models/stated/python_text.h"
+#include "models/stated/rfdetr_metadata.h"
 
 using namespace tideline;
 

@@ -8,10 +8,10 @@
 #include <gtest/gtest.h>
 
 #include "core/platform/temp_folder.h"
-#include "models/autoconfig/python_text.h"
 #include "models/autoconfig/reading.h"
 #include "models/autoconfig/test_answers.h"
 #include "models/output/labels.h"
+#include "models/stated/python_text.h"
 
 namespace tideline {
 namespace {

@@ -10,10 +10,10 @@
 #include "core/base/text.h"
 #include "core/base/yaml.h"
 #include "models/autoconfig/known_inputs.h"
-#include "models/autoconfig/python_text.h"
-#include "models/autoconfig/rfdetr_metadata.h"
 #include "models/load/real_inputs.h"
 #include "models/output/labels.h"
+#include "models/stated/python_text.h"
+#include "models/stated/rfdetr_metadata.h"
 
 namespace tideline {
 namespace {

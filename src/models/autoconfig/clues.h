@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "core/base/result.h"
-#include "models/autoconfig/hub_files.h"
 #include "models/model/file_facts.h"
 #include "models/model/model.h"
 #include "models/model/own_label.h"
+#include "models/stated/hub_files.h"
 
 namespace tideline {
 

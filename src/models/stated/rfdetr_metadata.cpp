@@ -1,4 +1,4 @@
-#include "models/autoconfig/rfdetr_metadata.h"
+#include "models/stated/rfdetr_metadata.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "models/autoconfig/hub_preparation.h"
+#include "models/stated/hub_preparation.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,4 +1,4 @@
-#include "models/autoconfig/hub_files.h"
+#include "models/stated/hub_files.h"
 
 #include <algorithm>
 #include <filesystem>

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "core/base/result.h"
-#include "models/autoconfig/hub_files.h"
+#include "models/stated/hub_files.h"
 
 namespace tideline {
 

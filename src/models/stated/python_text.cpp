@@ -1,4 +1,4 @@
-#include "models/autoconfig/python_text.h"
+#include "models/stated/python_text.h"
 
 namespace tideline {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "models/autoconfig/hub_preparation.h"
+#include "models/stated/hub_preparation.h"
 
 namespace tideline {
 
