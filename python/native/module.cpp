@@ -328,6 +328,7 @@ void bind_session(nb::module_& module) {
       .def("outputs", [](const Session& self) { return specs_of(self.get()->outputs()); })
       .def("placement", [](const Session& self) { return stages_of(self.get()->placed()); })
       .def("route", [](const Session& self) { return text_of(self.get()->route()); })
+      .def("model_hash", [](const Session& self) { return text_of(self.get()->model_hash()); })
       .def("notes", [](const Session& self) { return texts_of(self.get()->notes()); })
       .def("predicted_ms", &predicted_ms)
       .def("switches", &switches_of)

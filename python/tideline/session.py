@@ -248,6 +248,11 @@ class InferenceSession:
         return [Stage(*stage) for stage in self._session.placement()]
 
     @property
+    def model_hash(self) -> str:
+        """Names the weights, labels and settings that were loaded, as `model_hash` does in events."""
+        return self._session.model_hash()
+
+    @property
     def route(self) -> str:
         """The first plan as `tideline plan` words it; empty without a cluster."""
         return self._session.route()

@@ -21,6 +21,7 @@
 #include "control/coordinator/site_edit.h"
 #include "control/launch/fleet_load.h"
 #include "control/launch/fleet_reload.h"
+#include "control/launch/fleet_update.h"
 #include "control/site/reception.h"
 #include "control/site/start_options.h"
 #include "control/watch/detector_size.h"
@@ -88,17 +89,25 @@ std::string socket_of(const UpArguments& arguments) {
   return arguments.socket.empty() ? arguments.file + ".sock" : arguments.socket;
 }
 
+std::string state_of(const UpArguments& arguments) {
+  return arguments.state.empty() ? arguments.file + ".state" : arguments.state;
+}
+
+fleet::UpdateTrial trial_of(const UpArguments& arguments, const fleet::FleetView* running) {
+  return {arguments.is_temporary ? "" : fleet::kept_models_folder(state_of(arguments)), running};
+}
+
 // `running`: the fleet of the coordinator that reloads; null at the start. `stop` ends searches for a plan.
 Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArguments& arguments, const fleet::Fleet* running,
-                                           site::Host& host, const CancelToken& stop,
-                                           fleet::Profiling profiling = fleet::Profiling::kToStart) {
+                                           site::Host& host, const CancelToken& stop, fleet::Profiling profiling,
+                                           const fleet::ModelChoice& choose) {
   TIDELINE_TRY(const Millis switch_interval, parse_seconds(arguments.switch_interval));
   TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(fleet::Fleet parsed, host.load_fleet(stop));
+  TIDELINE_TRY(fleet::Fleet parsed, host.load_fleet(stop, nullptr, choose));
   if (running != nullptr) TIDELINE_CHECK_OK(fleet::check_sink_classes(parsed, running));
   if (running != nullptr) parsed = fleet::with_node_indices_of(running->cluster, std::move(parsed));
   auto files = std::make_shared<const fleet::SiteFiles>(fleet::stamp_files(arguments.file, parsed));
-  const std::string state = arguments.state.empty() ? arguments.file + ".state" : arguments.state;
+  const std::string state = state_of(arguments);
   const std::string folder = std::filesystem::path(state).parent_path().string();
   const fleet::FleetPlanOptions plan = plan_options(parsed, arguments.plan, stop);
   TIDELINE_TRY(fleet::CoordinatorSetup setup,
@@ -127,7 +136,7 @@ Result<std::vector<std::string>> commit_staged_edit(const Context& context, cons
                                                     const fleet::FleetView& running, const fleet::ControlRequest& request) {
   const std::string folder = std::filesystem::path(site::edited_file(arguments.file)).parent_path();
   TIDELINE_TRY(const auto edit, site::FolderEdit::join(folder, request.stage));
-  watch::EditCheck check{*running.site, request.tasks, arguments.plan.profile_seconds};
+  watch::EditCheck check{*running.site, request.tasks, arguments.plan.profile_seconds, trial_of(arguments, &running)};
   for (const fleet::TaskView& task : running.tasks) check.before.tasks.push_back(task.task);
   return watch::check_and_commit({.control = {.cancel = context.interrupted}, .access = context.access()}, host, *edit, check);
 }
@@ -193,7 +202,11 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   // On a terminal, SIGHUP means that the terminal has been closed.
   if (!owner && ::isatty(STDIN_FILENO) == 0 && ::isatty(STDOUT_FILENO) == 0 && ::isatty(STDERR_FILENO) == 0) catch_hang_ups();
   TIDELINE_CHECK_OK(http::check_files(arguments.page.http));
-  TIDELINE_TRY(fleet::CoordinatorSetup setup, load_setup(context, arguments, nullptr, host, context.interrupted));
+  const auto load = [&](const fleet::ModelChoice& choose) {
+    return load_setup(context, arguments, nullptr, host, context.interrupted, fleet::Profiling::kToStart, choose);
+  };
+  TIDELINE_TRY(fleet::TriedSetup tried, fleet::load_and_try(caller_of(context), trial_of(arguments, nullptr), load));
+  fleet::CoordinatorSetup& setup = tried.setup;
   setup.http = {arguments.page.http, arguments.page.open_to};
   if (host.folder() && !arguments.is_temporary) {
     setup.http.trust_folder = site::path_in(*host.folder(), site::kTrustFolder);
@@ -217,21 +230,28 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   const auto transport = make_node_transport(context.access());
   TIDELINE_TRY(const auto coordinator,
                fleet::Coordinator::start(std::move(setup), *transport, Control{.cancel = context.interrupted}));
+  tried.keep_versions();
   PageFollower follower(page.get(), *coordinator,
                         [&](const fleet::Fleet& site) { return plan_options(site, arguments.plan, context.interrupted); });
   auto reloader = std::make_unique<fleet::Reloader>(
       arguments.file, *coordinator,
       [&](const CancelToken& stop, const fleet::ControlRequest& request,
-          std::vector<std::string>& notes) -> Result<fleet::CoordinatorSetup> {
+          std::vector<std::string>& notes) -> Result<fleet::TriedSetup> {
         const Context reloading{
             .quiet = context.quiet, .interrupted = stop, .credentials = context.credentials, .open_to = context.open_to};
         const auto running = coordinator->view();
         if (!request.stage.empty()) {
           TIDELINE_TRY(notes, commit_staged_edit(reloading, arguments, host, *running, request));
         }
-        return load_setup(
-            reloading, arguments, running->site.get(), host, context.interrupted,
-            request.stage.empty() && !has_silent_server(*running) ? fleet::Profiling::kToStart : fleet::Profiling::kToEdit);
+        const auto profiling =
+            request.stage.empty() && !has_silent_server(*running) ? fleet::Profiling::kToStart : fleet::Profiling::kToEdit;
+        // A staged edit has been on the nodes before its commit.
+        const fleet::FleetView without_tasks;
+        return fleet::load_and_try(
+            caller_of(reloading), trial_of(arguments, request.stage.empty() ? running.get() : &without_tasks),
+            [&](const fleet::ModelChoice& choose) {
+              return load_setup(reloading, arguments, running->site.get(), host, context.interrupted, profiling, choose);
+            });
       },
       [&](const std::string& line) { report_news({line}, page.get()); });
   const auto zones = open_zone_editor(page.get(), arguments.page, arguments.file, [&](const std::string& stage) {

@@ -20,6 +20,7 @@
 #include "control/watch/fleet_text.h"
 #include "control/watch/handed_files.h"
 #include "control/watch/model_choice.h"
+#include "control/watch/previous_model.h"
 #include "control/watch/site_editor.h"
 #include "control/watch/site_store.h"
 #include "core/base/address_parts.h"
@@ -73,6 +74,7 @@ struct WatchArguments {
   bool reports_changes = false;
   bool pauses = false;
   bool opens_to_phone = false;
+  bool restores_previous = false;
   std::vector<std::string> classes;
   std::vector<std::string> unset;
   std::string accept;
@@ -571,7 +573,13 @@ Status complete_change(const Context& context, const WatchArguments& arguments, 
                        watch::Site& site) {
   if (!arguments.model.empty() || !stored.model_for(site)) TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
   TIDELINE_CHECK_OK(set_second_model(context, site));
-  if (const std::optional<std::size_t> known = stored.model_for(site)) {
+  std::optional<std::size_t> known = stored.model_for(site);
+  if (!known && site.config.empty() && site.pinned.empty() && (known = watch::retrained_model_of(stored, site))) {
+    site.config = absolute_path_of(stored.fleet.models[*known].config);
+    print_note(context,
+               fmt::format("it has the graph of the site's model, and keeps the settings in {}", printable(site.config, 400)));
+  }
+  if (known) {
     ModelArguments model = fleet::arguments_of(stored.fleet.models[*known]);
     if (!site.model.empty()) model.model = site.model;
     if (!site.config.empty()) model.config = site.config;
@@ -647,6 +655,8 @@ Status change_site(Context& context, WatchArguments arguments) {
   TIDELINE_TRY(watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(site)));
   if (const watch::DetectorSize size = wanted_detector_size(arguments); size.width > 0)
     TIDELINE_CHECK_OK(watch::resize_site_detector(*edit, size, {.cancel = context.interrupted}, edited));
+  if (!arguments.model.empty() || !arguments.config.empty() || !arguments.task.then.model.empty())
+    TIDELINE_CHECK_OK(watch::retire_replaced_model(*edit, stored));
   TIDELINE_TRY(const auto warnings, watch::shape_warnings(*edit, std::move(frames)));
   edited.notes.insert(edited.notes.end(), warnings.begin(), warnings.end());
   if (!arguments.model.empty() || !arguments.config.empty()) {
@@ -678,6 +688,21 @@ Status change_site(Context& context, WatchArguments arguments) {
   if (!is_taken) return run_site(context, arguments, std::move(edit));
   print_note(context, "the running site has taken the change");
   return {};
+}
+
+Status restore_previous(Context& context, const WatchArguments& arguments) {
+  if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site(context, arguments.site));
+  if (arguments.site.empty() || !site::is_site(arguments.site))
+    CLI::refuse("--previous", "it needs the --site of an existing site");
+  TIDELINE_TRY(auto edit, begin_site_edit(context, arguments.site));
+  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
+  camera::remember_keys_in(site::path_in(arguments.site, site::kCameraKeysFolder));
+  TIDELINE_TRY(const watch::EditedSite edited, watch::restore_previous_model(*edit, stored));
+  TIDELINE_TRY(const watch::StoredSite restored, watch::StoredSite::open(*edit));
+  TIDELINE_CHECK_OK(print_site_notes(context, accepted::apply_periods(*edit, restored.fleet)));
+  TIDELINE_TRY(const bool is_taken, commit_change(context, arguments, *edit, stored.fleet, edited.tasks));
+  TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
+  return is_taken ? Status() : run_site(context, arguments, std::move(edit));
 }
 
 bool unsets_accept(const std::string& word) { return word == "accept" || word.starts_with("accept="); }
@@ -812,6 +837,8 @@ void add_watch_command(CLI::App& app, Context& context) {
       .add_option("--accept-key", arguments->accepted_key,
                   "Trust the changed TLS key of a camera of the site. The status and the log show its fingerprint")
       ->type_name("SHA256");
+  command.add_flag("--previous", arguments->restores_previous,
+                   "Return to the model version that the site's last update has replaced, with its settings");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
   command
@@ -872,13 +899,17 @@ void add_watch_command(CLI::App& app, Context& context) {
     arguments->page.open_to = context.open_to;
     arguments->has_rate = command.get_option("--rate")->count() > 0;
     const bool accepts_key = !arguments->accepted_key.empty();
-    if (!accepts_key && arguments->accept.empty() && std::ranges::none_of(arguments->unset, unsets_accept))
+    const bool restores = arguments->restores_previous;
+    if (!accepts_key && !restores && arguments->accept.empty() && std::ranges::none_of(arguments->unset, unsets_accept))
       return run_watch(context, *arguments);
+    const std::array others{accepts_key, restores, !arguments->accept.empty()};
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
-                    arguments->unset.size() + (arguments->accept.empty() ? 0 : 1) + (accepts_key ? 1 : 0) != 1;
+                    std::ssize(arguments->unset) + std::ranges::count(others, true) != 1;
     for (const char* flag : {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate",
                              "--device", "--detector-size", "--pause", "--classes", "--phone"})
       has_more = has_more || command.get_option(flag)->count() > 0;
+    if (restores && has_more) CLI::refuse("--previous", "make other changes in another command");
+    if (restores) return restore_previous(context, *arguments);
     if (accepts_key && has_more) CLI::refuse("--accept-key", "make other changes in another command");
     if (accepts_key) return accept_camera_key(context, *arguments);
     if (has_more) CLI::refuse("--accept", "accept or undo one alarm at a time, and make other changes in another command");

@@ -343,6 +343,9 @@ const std::vector<Tensor>& Deployment::sample() const {
 
 std::map<std::string, std::string, std::less<>> Deployment::metadata() const { return file_facts(state_->loaded.model).metadata; }
 
+const std::string& Deployment::model_hash() const { return model_version().hash; }
+const ModelVersion& Deployment::model_version() const { return state_->loaded.version; }
+
 std::vector<Tensor> Deployment::copy_of_sample() const { return copies_of(sample()); }
 
 Result<std::vector<Tensor>> Deployment::read(const std::string& file) const {

@@ -33,6 +33,7 @@ namespace tideline {
 struct SharedEvents;
 struct TaskCaller;
 struct ModelSignature;
+struct ModelVersion;
 struct TaskSpec;
 
 struct DeploymentOptions {
@@ -141,8 +142,11 @@ class Deployment {
   const std::vector<TensorSpec>& required_inputs() const;
   // The metadata_props of the ONNX file.
   std::map<std::string, std::string, std::less<>> metadata() const;
-  // Internal; use Answer::result.
+  // Names the weights, labels and settings that were loaded, as `model_hash` does in events.
+  const std::string& model_hash() const;
+  // Internal; use Answer::result and model_hash().
   const ModelSignature& signature() const;
+  const ModelVersion& model_version() const;
 
   // Of the first plan; empty without a cluster. Of a tiled plan the divided blocks are listed once for each of their nodes,
   // where there is a prediction.

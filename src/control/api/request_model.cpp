@@ -236,7 +236,9 @@ Result<RequestModel> load_uncut_model(const ModelArguments& arguments) {
     std::ranges::fill(zeros.data.span(), std::byte{0});
     sample.insert(sample.begin() + static_cast<std::ptrdiff_t>(i), std::move(zeros));
   }
-  return RequestModel{{std::move(engine), std::move(model), std::move(chain), std::move(sample), {}, {}}, arguments};
+  RequestModel uncut{{std::move(engine), std::move(model), std::move(chain), std::move(sample), {}, {}}, arguments};
+  uncut.loaded.version = version_of(arguments, configured, uncut.loaded.model.sha256(), {});
+  return uncut;
 }
 
 std::vector<TensorSpec> request_inputs(const LoadedModel& loaded) {

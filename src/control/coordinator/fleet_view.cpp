@@ -55,6 +55,7 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
           {"admitted", task.runs()},
           {"why", text_or_null(task.why)},
           {"model", task.model},
+          {"model_hash", task.model_hash},
           {"variant", text_or_null(task.runs() ? task.variant : "")},
           {"agreement", agreement_json(task.agreement)},
           {"priority", task.task.priority},

@@ -43,6 +43,7 @@ struct RouteView {
   double rate_hz = 0;
   std::string variant = {};   // as in TaskRoute
   std::string codec = "raw";  // between gateway and server
+  std::uint32_t blocks = 0;   // on the gateway
 };
 
 struct TaskView {
@@ -79,6 +80,7 @@ struct TaskView {
   std::optional<Millis> since_result = {};
   std::vector<MeasuredAgreement> agreement = {};  // of the lossy options in its plan
   double achieved_hz = 0;                         // TaskTally::achieved_hz()
+  std::string model_hash = {};                    // ModelVersion::hash
 
   double guaranteed_hz() const { return runs() ? rate_share * task.rate_hz : 0; }
   bool runs() const { return state != TaskState::kRefused && state != TaskState::kDown; }

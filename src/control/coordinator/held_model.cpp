@@ -2,15 +2,12 @@
 
 #include <algorithm>
 #include <utility>
-#include <variant>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "control/coordinator/state_keys.h"
 #include "core/base/hash.h"
 #include "core/platform/files.h"
-#include "models/load/config_lookup.h"
 
 namespace tideline::fleet {
 namespace {
@@ -26,23 +23,13 @@ bool is_fitted_variant_of(const FleetModel& model, std::size_t full_model) {
 std::string fingerprint_of(const Fleet& fleet, std::size_t number, const HeldModel& held) {
   const FleetModel& model = fleet.models[number];
   const LoadedModel& loaded = *held.inputs.loaded;
-  std::vector<std::string> files{model.config};
+  std::vector<std::string> files;
   // The stand-in of a public file is the same for all weights.
-  if (model.is_private) files.push_back(model.file);
+  if (model.is_private) files.insert(files.end(), {model.file, model.config});
   if (held.group != nullptr) files.insert(files.end(), {held.group->config, held.group->device.model});
-  for (const GateSection& gate : loaded.gates)
-    if (const auto* filter = std::get_if<ModelGate>(&gate))
-      files.insert(files.end(), {filter->file, filter->config.empty() ? input_config_beside(filter->file) : filter->config});
-  std::string all = fmt::format("{} {}\n{}\n", held.key, model.is_live, fmt::join(loaded.labels, "\n"));
-  for (const LoadedVariant& variant : loaded.variants) {
-    const auto is_fitted = [&](const FleetModel& other) {
-      return is_fitted_variant_of(other, number) && other.variant == variant.name;
-    };
-    if (variant.loaded && std::ranges::none_of(fleet.models, is_fitted)) all += model_key(*variant.loaded);
-  }
+  std::string all = fmt::format("{} {} {}\n", held.key, model.is_live, loaded.version.hash);
   for (const std::string& file : files) {
     if (file.empty()) continue;
-    // A filter model of the hub is known by its name.
     const auto text = read_file(file, kFingerprintedBytesMax);
     all += text ? sha256(*text).hex() : file;
   }

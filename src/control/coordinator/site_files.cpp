@@ -6,6 +6,7 @@
 #include "core/base/hash.h"
 #include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
+#include "models/load/model_version.h"
 
 namespace tideline::fleet {
 namespace {
@@ -25,7 +26,8 @@ std::string small_file_hash(const std::string& path) {
 SiteFiles stamp_files(const std::string& fleet_file, const Fleet& fleet) {
   std::set<std::string> paths{fleet_file, fleet.cluster_file};
   for (const FleetModel& model : fleet.models) {
-    paths.insert({model.file, model.config, model.input, model.profile});
+    for (std::string& file : files_of_model(model.file, model.config)) paths.insert(std::move(file));
+    paths.insert({model.input, model.profile});
     for (const auto& [node, profile] : model.profiles) paths.insert(profile);
   }
   paths.erase("");

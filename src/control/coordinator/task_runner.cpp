@@ -93,8 +93,7 @@ Status TaskRunner::start(SteadyTime at, const SourceTiming& timing) {
   return {};
 }
 
-bool TaskRunner::has_accounts_of(const FleetTask& edited, const LoadedModel& model) const {
-  if (edited.frames.is_on_node() && &model != &setup_.loaded) return false;
+bool TaskRunner::has_accounts_of(const FleetTask& edited) const {
   const auto node = &FleetSource::node;
   return setup_.task.frames.is_on_node() == edited.frames.is_on_node() &&
          std::ranges::equal(setup_.task.sources, edited.sources, {}, node, node);

@@ -78,8 +78,8 @@ class TaskRunner {
   // Before start(): skips the camera's present frame, which the task's previous runner may have sent.
   void skip_frame() const;
   bool is_started() const { return is_started_; }
-  // Whether nodes book the edited task in the same accounts. Those of a source on a node belong to its stream, and so to a model.
-  bool has_accounts_of(const FleetTask& edited, const LoadedModel& model) const;
+  // Whether nodes book the edited task in the same accounts.
+  bool has_accounts_of(const FleetTask& edited) const;
   // Whether a source in this process has frames or results left.
   bool is_sending() const;
   // Not while change() runs.

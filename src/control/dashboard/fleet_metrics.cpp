@@ -43,6 +43,7 @@ void add_task_metrics(const fleet::TaskView& task, const fleet::StoredFleet& sto
   for (const fleet::TaskState state : {kRunning, kFailing, kAway, kEnded, kRefused, kDown})
     out.add(GaugeName{"tideline_task_state", "1 for the current state of a task, 0 for the others."},
             {{"task", name}, {"state", std::string(to_string(state))}}, state == task.state ? 1 : 0);
+  if (!task.model_hash.empty()) out.add(metrics::kModelInfo, {{"task", name}, {"model_hash", task.model_hash}}, 1);
   out.add(GaugeName{"tideline_task_wanted_rate_hz", "The rate that a task asks for."}, {{"task", name}}, task.task.rate_hz);
   out.add(GaugeName{"tideline_task_guaranteed_rate_hz", "The rate that the plan guarantees; 0 if the task does not run."},
           {{"task", name}}, task.guaranteed_hz());

@@ -33,11 +33,10 @@ Tensor size_tensor(FrameSize size) {
 
 }  // namespace
 
-Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
-                                                 const CancelToken& cancel) {
-  WatchedFiles files = paths.files();
-  for (const std::string& weights : files.weights()) files.others.push_back(weights);
-  const auto is_unchanged = [files, stamp = files.stamp()] { return files.stamp() == stamp; };
+Result<OpenedModel<Detector>> Detector::open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
+                                             const CancelToken& cancel) {
+  const std::vector<std::string> files = files_of_model(paths.model, paths.config);
+  const auto is_unchanged = [files, stamp = stamp_of_files(files)] { return stamp_of_files(files) == stamp; };
   // The deployments get a generated config, so they would not notice.
   if (const Status used = find_config(paths.model, paths.is_config_found ? "" : paths.config).noise; !used) {
     if (!options.task.cluster.empty()) return used.error();
@@ -75,9 +74,10 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
   const std::shared_ptr<Detector> detector(new Detector(setup.variant, std::move(folder), std::move(local)));
   TIDELINE_TRY(const Millis local_run, detector->time_local_run(cancel));
   const auto& [type, size] = setup.variant;
-  log(LogLevel::kInfo, fmt::format("{}: loaded {}{}; {} per frame on this host", name,
+  log(LogLevel::kInfo, fmt::format("{}: loaded {}{}; {} per frame on this host; version {}", name,
                                    type ? fmt::format("as {}", to_string(*type)) : "with " + printable(paths.config, 400),
-                                   size ? fmt::format(" for {} x {}", size->width, size->height) : "", format_millis(local_run)));
+                                   size ? fmt::format(" for {} x {}", size->width, size->height) : "", format_millis(local_run),
+                                   detector->model_hash()));
   if (local_run > options.timeout)
     log(LogLevel::kWarning, fmt::format("{}: this host is too slow for a timeout of {}: raise Frigate's request_timeout_ms and "
                                         "--timeout, or use a smaller model",
@@ -88,7 +88,13 @@ Result<std::shared_ptr<Detector>> Detector::open(const ModelPaths& paths, const 
     detector->offload_ = std::make_unique<Offload>(std::move(task), options.access, cluster_timeout(options.timeout, local_run),
                                                    name, is_unchanged);
   }
-  return detector;
+  OpenedModel<Detector> opened{.model = detector, .version = detector->local_.model_version(), .has_labels_in_clients = true};
+  // A generated model.yaml is made again.
+  opened.version.files = files;
+  if (local_run > options.timeout && options.task.cluster.empty())
+    opened.too_slow =
+        fmt::format("a frame takes {}, but --timeout is {}", format_millis(local_run), format_millis(options.timeout));
+  return opened;
 }
 
 // The first run is a warm-up.

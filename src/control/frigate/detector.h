@@ -20,7 +20,7 @@ struct ModelPaths {
   std::string model;
   std::string config = {};       // empty: none
   bool is_config_found = false;  // by find_config(); the user named none
-  WatchedFiles files() const { return {model, {config}}; }
+  WatchedFiles files() const { return {model, config}; }
   bool operator==(const ModelPaths&) const = default;
 };
 
@@ -34,9 +34,10 @@ struct DetectorOptions {
 class Detector {
  public:
   // Returns when the model runs locally; it never waits for the cluster.
-  static Result<std::shared_ptr<Detector>> open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
-                                                const CancelToken& cancel);
+  static Result<OpenedModel<Detector>> open(const ModelPaths& paths, const Variant& wanted, const DetectorOptions& options,
+                                            const CancelToken& cancel);
 
+  const std::string& model_hash() const { return local_.model_hash(); }
   const Variant& variant() const { return variant_; }
   bool serves(const Variant& wanted) const;
   bool is_offloaded() const { return offload_ && offload_->is_up(); }

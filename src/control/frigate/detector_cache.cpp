@@ -17,7 +17,9 @@ constexpr std::chrono::seconds kFailureKept{10};
 }  // namespace
 
 DetectorCache::Entry::Entry(ModelPaths model, Variant variant)
-    : paths(std::move(model)), wanted(variant), slot(printable(std::filesystem::path(paths.model).filename().string())) {}
+    : paths(std::move(model)),
+      wanted(variant),
+      slot(printable(std::filesystem::path(paths.model).filename().string()), account_version_folder(paths.model)) {}
 
 DetectorCache::Entries DetectorCache::entries() const {
   const std::lock_guard lock(mutex_);
@@ -51,7 +53,9 @@ void DetectorCache::load(Entry& entry, const CancelToken& cancel) const {
   // Connected clients go on sending the same type and size.
   const auto running = entry.slot.get();
   const Variant wanted = running ? (*running)->variant() : entry.wanted;
-  (void)entry.slot.load(entry.paths.files(), [&] { return Detector::open(entry.paths, wanted, options_, cancel); });
+  (void)entry.slot.load(entry.paths.files(), [&](const WatchedFiles& from) {
+    return Detector::open({from.model, from.config, entry.paths.is_config_found}, wanted, options_, cancel);
+  });
 }
 
 std::shared_ptr<DetectorCache::Entry> DetectorCache::add(const ModelPaths& paths, const Variant& wanted) {
@@ -109,6 +113,14 @@ Status DetectorCache::reconcile(const CancelToken& stop) {
     if (entry->slot.is_due(entry->paths.files())) load(*entry, stop);
   keep(std::move(all));
   return {};
+}
+
+std::set<std::pair<std::string, std::string>> DetectorCache::versions() const {
+  std::set<std::pair<std::string, std::string>> all;
+  for (const auto& entry : entries())
+    if (const auto detector = entry->slot.get())
+      all.emplace(std::filesystem::path(entry->paths.model).filename(), (*detector)->model_hash());
+  return all;
 }
 
 std::size_t DetectorCache::offloaded() const {

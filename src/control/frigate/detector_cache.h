@@ -6,6 +6,7 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <vector>
 
 #include "control/frigate/detector.h"
@@ -25,6 +26,8 @@ class DetectorCache {
   // Whether some version is loaded.
   bool has(const ModelPaths& paths) const;
   std::size_t offloaded() const;
+  // Of the loaded detectors: the name of the model's file, and its version.
+  std::set<std::pair<std::string, std::string>> versions() const;
 
  private:
   struct Entry {

@@ -126,6 +126,8 @@ void Service::add_metrics(metrics::Exposition& out) const {
   out.add(metrics::kRequests, {{"outcome", metrics::kOutcomeFailed}}, failed_.load());
   out.add(metrics::kRequestDuration, {}, latency);
   out.add(metrics::kDeadlinesMissed, {}, late_.load() + failed_.load());
+  for (const auto& [model, hash] : detectors_.versions())
+    out.add(metrics::kModelInfo, {{"model", model}, {"model_hash", hash}}, 1);
   metrics::add_route_results(out, {}, route_results_.counts());
   out.add(metrics::CounterName{"tideline_detector_fallbacks_total", "Requests that ran locally although there is a cluster."}, {},
           fallbacks_.load());

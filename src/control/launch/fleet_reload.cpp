@@ -74,11 +74,12 @@ Result<std::string> Reloader::run(const ControlRequest& request) {
     return Error{ErrorCode::kInvalidArgument, fmt::format("this coordinator runs {}, not {}: edit and reload that file",
                                                           printable(file_, 400), printable(file, 400))};
   std::vector<std::string> notes;
-  auto setup = load_(stop_, request, notes);
-  if (!setup) return request.stage.empty() ? with_position(setup.error(), file_) : setup.error();
-  setup->is_checked_edit = !request.stage.empty();
-  auto changes = coordinator_.reload(std::move(*setup), stop_);
+  auto tried = load_(stop_, request, notes);
+  if (!tried) return request.stage.empty() ? with_position(tried.error(), file_) : tried.error();
+  tried->setup.is_checked_edit = !request.stage.empty();
+  auto changes = coordinator_.reload(std::move(tried->setup), stop_);
   if (!changes) return with_position(changes.error(), file_);
+  tried->keep_versions();
   if (notes.empty()) return changes;
   nlohmann::json reply = nlohmann::json::parse(*changes);
   reply["notes"] = notes;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "control/coordinator/coordinator.h"
+#include "control/launch/fleet_update.h"
 #include "core/platform/thread_pool.h"
 
 namespace tideline::fleet {
@@ -16,8 +17,8 @@ class Reloader {
  public:
   // Commits the request's staged edit, if it has one, and loads the fleet file as `fleet up` does, with the node indices of the
   // running cluster. `notes` go to the caller.
-  using Load = std::function<Result<CoordinatorSetup>(const CancelToken& stop, const ControlRequest& request,
-                                                      std::vector<std::string>& notes)>;
+  using Load =
+      std::function<Result<TriedSetup>(const CancelToken& stop, const ControlRequest& request, std::vector<std::string>& notes)>;
 
   // `coordinator` must outlive it. `report` gets the log line of a rejected edit, on the reloader's thread.
   Reloader(std::string file, Coordinator& coordinator, Load load, std::function<void(const std::string& line)> report);

@@ -3,13 +3,13 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
-#include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
 #include "models/model/data_files.h"
 
@@ -18,47 +18,56 @@ namespace {
 
 // The retries of a model that is itself at fault take at most one part in so many of the time.
 constexpr int kRestPerAttempt = 50;
+constexpr std::chrono::minutes kLateHalfTime{1};
 
 // Empty if there is none.
 std::string config_text(const WatchedFiles& files) {
-  for (const std::string& path : files.others)
-    if (path.ends_with(".yaml") || path.ends_with(".yml"))
-      if (auto text = read_file(path, limits::kYamlFileBytesMax)) return std::move(*text);
-  return {};
+  auto text = read_file(files.config, limits::kYamlFileBytesMax);
+  return text ? std::move(*text) : std::string();
 }
 
-}  // namespace
-
-std::string WatchedFiles::stamp() const {
-  std::string text;
-  for (const std::string& path : others) text += file_stamp(path) + '\n';
-  return text + file_stamp(model) + '\n';
-}
-
-std::vector<std::string> WatchedFiles::weights() const {
-  std::vector<std::string> paths;
+// The graph, and its external weights.
+std::vector<std::string> parts_of(const std::string& model) {
+  std::vector<std::string> paths{model};
   if (const auto found = data_files(model))
     for (const DataFile& file : *found) paths.push_back(file.path);
   return paths;
 }
 
-std::string ModelSlotBase::stamp_of(WatchedFiles files) const {
-  MutexLock lock(mutex_);
-  files.others.insert(files.others.end(), weights_.begin(), weights_.end());
-  lock.unlock();
-  return files.stamp();
+Nanos time_since_change(const std::vector<std::string>& files) {
+  std::time_t latest = 0;
+  for (const std::string& path : files)
+    if (struct stat file{}; ::stat(path.c_str(), &file) == 0) latest = std::max(latest, file.st_ctim.tv_sec);
+  return std::max<Nanos>(Nanos(0), std::chrono::system_clock::now() - std::chrono::system_clock::from_time_t(latest));
+}
+
+template <class Open>
+Result<OpenedModel<void>> open_guarded(const Open& open, const WatchedFiles& files) {
+  Result<OpenedModel<void>> opened = Error{ErrorCode::kInternal, "loading failed; see the log"};
+  guarded("loading a model", [&] { opened = open(files); });
+  return opened;
+}
+
+}  // namespace
+
+std::vector<std::string> ModelSlotBase::watched(const WatchedFiles& files) const {
+  const MutexLock lock(mutex_);
+  std::vector<std::string> all = listed_;
+  all.insert(all.end(), {files.model, files.config, files.sample});
+  return all;
 }
 
 bool ModelSlotBase::is_current(const WatchedFiles& files) const {
-  const std::string stamp = stamp_of(files);
+  const std::string stamp = stamp_of_files(watched(files));
   const MutexLock lock(mutex_);
   return stamp == stamp_;
 }
 
 bool ModelSlotBase::is_due(const WatchedFiles& files) {
   std::erase_if(replaced_, [](const std::shared_ptr<void>& model) { return model.use_count() == 1; });
-  if (std::string stamp = stamp_of(files); stamp != seen_) {
+  if (std::string stamp = stamp_of_files(watched(files)); stamp != seen_) {
     seen_ = std::move(stamp);
+    seen_since_ = clock_.now();
     backoff_.reset();
     retry_at_ = {};
     return false;
@@ -78,51 +87,109 @@ std::optional<Error> ModelSlotBase::failure() const {
   return failure_;
 }
 
-ModelSlotBase::Untyped ModelSlotBase::get_untyped() const {
+Result<std::shared_ptr<void>> ModelSlotBase::get_untyped() const {
   const MutexLock lock(mutex_);
   if (model_) return model_;
   return failure_.value_or(Error{ErrorCode::kOverloaded, title_ + " is loading"});
 }
 
-Status ModelSlotBase::load_untyped(const WatchedFiles& files, const std::function<Untyped()>& open) {
-  const std::vector<std::string> weights = files.weights();
+Status ModelSlotBase::check_edit(const std::vector<std::string>& parts, const std::string& config) const {
+  // Nothing in a graph shows which weights belong to it.
+  if (parts.size() > 1 && !running_parts_.empty() && stamp_of_files(parts) != running_parts_)
+    return Error{ErrorCode::kUnsupported,
+                 "a graph with external weights cannot be replaced in place: add it as a new version, or restart"};
+  if (running_config_.starts_with(config) && running_config_.find_first_not_of(" \r\n", config.size()) != std::string::npos)
+    return Error{ErrorCode::kInvalidArgument,
+                 "its YAML file is missing or has lost its end; to apply a shorter one, end it with a comment"};
+  return {};
+}
+
+Status ModelSlotBase::check_update(const OpenedModel<void>& next, const std::vector<std::string>& files) {
+  if (stamp_of_files(files) != seen_) return Error{ErrorCode::kOverloaded, "its files changed while they were loaded"};
+  if (!accepted_ || accepted_->stamp == seen_ || accepted_->version.hash == next.version.hash) return {};
+  const ModelVersion& previous = accepted_->version;
+  const bool is_running = get_untyped().has_value();
+  if (!next.too_slow.empty() && accepted_->is_in_time && (is_running || !accepted_->model.empty()))
+    return Error{ErrorCode::kInfeasible, next.too_slow};
+  if (next.has_labels_in_clients) {
+    if (!is_running || next.version.stated == previous.stated || next.version.stated.empty() || previous.stated.empty())
+      return {};
+    return Error{ErrorCode::kInvalidArgument,
+                 "it has other classes than the loaded version: give its client the new label map, and restart the client"};
+  }
+  TIDELINE_CHECK_OK(check_successor(previous, next.version));
+  const Nanos age = seen_since_ ? clock_.now() - *seen_since_ : time_since_change(files);
+  if (!may_lack_other_half(previous, next.version)) return {};
+  // This may be the other half, which has come too late.
+  if (clock_.now() < std::exchange(other_half_due_, {})) return {};
+  if (age >= kOtherHalfWait) {
+    other_half_due_ = clock_.now() + kLateHalfTime;
+    return {};
+  }
+  awaits_other_half_ = true;
+  seen_since_ = clock_.now() - age;
+  const bool has_new_weights = next.version.weights != previous.weights;
+  return Error{ErrorCode::kOverloaded,
+               fmt::format("its new {} wait {} s in case the {} change too", has_new_weights ? "weights" : "labels",
+                           kOtherHalfWait.count(), has_new_weights ? "labels" : "weights")};
+}
+
+void ModelSlotBase::start_kept_version(const WatchedFiles& files, const Open& open) {
+  auto kept = open_guarded(open, {accepted_->model, accepted_->config, files.sample});
+  if (!kept || !check_kept_version(*accepted_, kept->version)) return;
+  const MutexLock lock(mutex_);
+  model_ = std::move(kept->model);
+  // The reason is logged now.
+  failure_.reset();
+}
+
+Status ModelSlotBase::load_untyped(const WatchedFiles& files, const Open& open) {
+  std::vector<std::string> listed = files_of_model(files.model, files.config);
   {
     const MutexLock lock(mutex_);
-    weights_ = weights;
+    listed_ = std::move(listed);
   }
-  seen_ = stamp_of(files);
+  const std::vector<std::string> all = watched(files), parts = parts_of(files.model);
+  if (std::string stamp = stamp_of_files(all); stamp != seen_) {
+    seen_ = std::move(stamp);
+    seen_since_.reset();
+  }
+  if (!accepted_) accepted_ = read_kept_version(kept_folder_);
+  awaits_other_half_ = false;
   const SteadyTime began = clock_.now();
-  Untyped opened = Error{ErrorCode::kInternal, "loading failed; see the log"};
-  std::string parts = WatchedFiles{files.model, weights}.stamp(), config = config_text(files);
-  // Nothing in a graph shows which weights belong to it.
-  if (!weights.empty() && !running_parts_.empty() && parts != running_parts_)
-    opened = Error{ErrorCode::kUnsupported,
-                   "a graph with external weights cannot be replaced in place: add it as a new version, or restart"};
-  else if (running_config_.starts_with(config) && running_config_.find_first_not_of(" \r\n", config.size()) != std::string::npos)
-    opened = Error{ErrorCode::kInvalidArgument,
-                   "its YAML file is missing or has lost its end; to apply a shorter one, end it with a comment"};
-  else
-    guarded("loading a model", [&] { opened = open(); });
-  // Its parts may be of different versions.
-  if (opened && stamp_of(files) != seen_) opened = Error{ErrorCode::kOverloaded, "its files changed while they were loaded"};
-  const MutexLock lock(mutex_);
+  std::string config = config_text(files);
+  const Status may_load = check_edit(parts, config);
+  Result<OpenedModel<void>> opened = may_load ? open_guarded(open, files) : may_load.error();
+  if (const Status fits = opened ? check_update(*opened, all) : Status(); !fits) opened = fits.error();
   if (opened) {
-    if (model_) {
-      log(LogLevel::kInfo, title_ + ": reloaded");
-      replaced_.push_back(model_);
-    }
-    model_ = std::move(*opened);
-    stamp_ = seen_;
-    running_parts_ = std::move(parts);
+    accepted_ = {std::move(opened->version), files.model, files.config, "", seen_, opened->too_slow.empty()};
+    running_parts_ = stamp_of_files(parts);
     running_config_ = std::move(config);
-    failure_.reset();
+    {
+      const MutexLock lock(mutex_);
+      if (model_) {
+        log(LogLevel::kInfo, fmt::format("{}: reloaded as {}", title_, accepted_->version.hash));
+        replaced_.push_back(model_);
+      }
+      model_ = std::move(opened->model);
+      stamp_ = seen_;
+      failure_.reset();
+    }
+    keep_version(kept_folder_, *accepted_, all);
     return {};
   }
   const Error& error = opened.error();
   const SteadyTime now = clock_.now();
-  retry_at_ = now + std::max<Nanos>(backoff_.next(), (now - began) * (is_unreachable(error) ? 0 : kRestPerAttempt));
+  retry_at_ = awaits_other_half_
+                  ? *seen_since_ + kOtherHalfWait
+                  : now + std::max<Nanos>(backoff_.next(), (now - began) * (is_unreachable(error) ? 0 : kRestPerAttempt));
+  const bool is_of_files = error.code != ErrorCode::kCancelled && !is_unreachable(error) && !awaits_other_half_;
+  if (is_of_files && !get_untyped() && accepted_ && !accepted_->model.empty() && accepted_->stamp != seen_)
+    start_kept_version(files, open);
+  const MutexLock lock(mutex_);
   if (model_ && error.code != ErrorCode::kCancelled && (!failure_ || failure_->message != error.message))
-    log(LogLevel::kWarning, fmt::format("{}: the loaded version stays in use: {}", title_, printable(error.message, 1000)));
+    log(awaits_other_half_ ? LogLevel::kInfo : LogLevel::kWarning,
+        fmt::format("{}: the loaded version stays in use: {}", title_, printable(error.message, 1000)));
   failure_ = error;
   return error;
 }

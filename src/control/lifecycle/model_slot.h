@@ -1,9 +1,10 @@
-// ModelSlot: the version of a model that a service runs, and the rule by which it follows the model's files. A new version is
-// loaded and checked beside the running one, and replaces it only if its files stayed the same throughout. Failures are retried
-// with a back-off. Thread-safe, with one is_due() or load() at a time.
+// ModelSlot: the version of a model that a service runs, and the rule by which it follows the model's files
+// (docs/guides/update-a-model.md). A new version is loaded and tried beside the running one, and replaces it only if its files
+// stayed the same throughout. Failures are retried with a back-off. If the first load fails, the version that was accepted last
+// runs. Thread-safe, with one is_due() or load() at a time.
 //
-//   if (slot.is_due(files)) (void)slot.load(files, [&] { return open(files); });   // about once a second
-//   TIDELINE_TRY(const auto model, slot.get());                                    // once for each request
+//   if (slot.is_due(files)) (void)slot.load(files, open);   // about once a second
+//   TIDELINE_TRY(const auto model, slot.get());             // once for each request
 #pragma once
 
 #include <functional>
@@ -13,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "control/lifecycle/kept_version.h"
 #include "core/base/backoff.h"
 #include "core/base/mutex.h"
 #include "core/base/result.h"
@@ -20,22 +22,30 @@
 
 namespace tideline {
 
+// For how long new weights wait for their list of labels, or the reverse, if nothing shows that they belong together.
+inline constexpr std::chrono::seconds kOtherHalfWait{10};
+
 struct WatchedFiles {
   std::string model;
-  std::vector<std::string> others = {};
+  std::string config = {};
+  std::string sample = {};
+};
 
-  // Changes when one of them is written, replaced or removed.
-  std::string stamp() const;
-  // The model's external data, for which it is read. None if that fails.
-  std::vector<std::string> weights() const;
+template <class Loaded>
+struct OpenedModel {
+  std::shared_ptr<Loaded> model;
+  ModelVersion version;
+  std::string too_slow = {};  // why it misses the service's time limit; empty: it does not
+  // Its clients name the classes by number, so the files' names must stay while it runs.
+  bool has_labels_in_clients = false;
 };
 
 // The part of ModelSlot that does not depend on the model's type.
 class ModelSlotBase {
  public:
-  // `title` begins its lines in the log. `clock` must outlive it.
-  explicit ModelSlotBase(std::string title, const MonotonicClock& clock = real_clock())
-      : title_(std::move(title)), clock_(clock) {}
+  // `title` begins its lines in the log. `kept_folder`: as in kept_version.h; empty: none. `clock` must outlive it.
+  ModelSlotBase(std::string title, std::string kept_folder, const MonotonicClock& clock = real_clock())
+      : title_(std::move(title)), kept_folder_(std::move(kept_folder)), clock_(clock) {}
 
   // Whether the running version is from the files as they are now.
   bool is_current(const WatchedFiles& files) const;
@@ -45,22 +55,32 @@ class ModelSlotBase {
   void expire();
   // Of the last load, unless the running version is current again.
   std::optional<Error> failure() const;
+  // Whether that load has only begun the kOtherHalfWait.
+  bool awaits_other_half() const { return awaits_other_half_; }
 
  protected:
-  using Untyped = Result<std::shared_ptr<void>>;
-  Untyped get_untyped() const;
-  Status load_untyped(const WatchedFiles& files, const std::function<Untyped()>& open);
+  using Open = std::function<Result<OpenedModel<void>>(const WatchedFiles& files)>;
+  Result<std::shared_ptr<void>> get_untyped() const;
+  Status load_untyped(const WatchedFiles& files, const Open& open);
 
  private:
-  // With the external weights that the last load found.
-  std::string stamp_of(WatchedFiles files) const;
+  // With the other files that the last load found.
+  std::vector<std::string> watched(const WatchedFiles& files) const;
+  Status check_edit(const std::vector<std::string>& parts, const std::string& config) const;
+  Status check_update(const OpenedModel<void>& next, const std::vector<std::string>& files);
+  void start_kept_version(const WatchedFiles& files, const Open& open);
 
   const std::string title_;
+  const std::string kept_folder_;
   const MonotonicClock& clock_;
   // Of is_due() and load():
   std::string seen_;
-  std::string running_parts_;  // the stamp of the running version's graph and weights
+  std::optional<SteadyTime> seen_since_;  // nothing: since before the start
+  std::optional<KeptVersion> accepted_;   // the running version, or the kept one
+  std::string running_parts_;             // the stamp of the running version's graph and weights
   std::string running_config_;
+  bool awaits_other_half_ = false;
+  SteadyTime other_half_due_{};  // Until then, half an update completes the previous one.
   Backoff backoff_{std::chrono::milliseconds(500), std::chrono::seconds(10)};
   SteadyTime retry_at_{};
   // Destroying a model waits for its threads, which must not delay the last request that uses it.
@@ -68,7 +88,7 @@ class ModelSlotBase {
 
   mutable Mutex mutex_;
   std::shared_ptr<void> model_ TIDELINE_GUARDED_BY(mutex_);
-  std::vector<std::string> weights_ TIDELINE_GUARDED_BY(mutex_);
+  std::vector<std::string> listed_ TIDELINE_GUARDED_BY(mutex_);
   std::string stamp_ TIDELINE_GUARDED_BY(mutex_);
   std::optional<Error> failure_ TIDELINE_GUARDED_BY(mutex_);
 };
@@ -84,12 +104,13 @@ class ModelSlot : public ModelSlotBase {
     return std::static_pointer_cast<Loaded>(model);
   }
 
-  // `open` loads and checks. After an error the running version stays, which is logged; without one, logging is left to the
-  // caller.
-  Status load(const WatchedFiles& files, const std::function<Result<std::shared_ptr<Loaded>>()>& open) {
-    return load_untyped(files, [&]() -> Untyped {
-      TIDELINE_TRY(std::shared_ptr<void> model, open());
-      return model;
+  // `open` loads and tries `files`, or the kept copies of them. After an error the running version stays, which is logged;
+  // without one, logging is left to the caller.
+  Status load(const WatchedFiles& files, const std::function<Result<OpenedModel<Loaded>>(const WatchedFiles& files)>& open) {
+    return load_untyped(files, [&](const WatchedFiles& from) -> Result<OpenedModel<void>> {
+      TIDELINE_TRY(OpenedModel<Loaded> opened, open(from));
+      return OpenedModel<void>{std::move(opened.model), std::move(opened.version), std::move(opened.too_slow),
+                               opened.has_labels_in_clients};
     });
   }
 };

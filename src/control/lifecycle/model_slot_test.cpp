@@ -11,56 +11,101 @@ namespace {
 class Slot : public testing::Test {
  protected:
   void write(const std::string& text) const { ASSERT_TRUE(write_file_atomic(files_.model, text)); }
+  void restart() { slot_.emplace("model", folder_.path() + "/kept", clock_); }
   // `meanwhile` replaces the file after it was read.
   Status load(const std::string& meanwhile = {}) {
-    return slot_.load(files_, [&]() -> Result<std::shared_ptr<std::string>> {
-      TIDELINE_TRY(const std::string text, read_file(files_.model, 100));
+    return slot_->load(files_, [&](const WatchedFiles& from) -> Result<OpenedModel<std::string>> {
+      TIDELINE_TRY(const std::string text, read_file(from.model, 100));
       if (!meanwhile.empty()) write(meanwhile);
       if (text == "bad") return Error{ErrorCode::kCorrupt, "no model"};
-      return std::make_shared<std::string>(text);
+      const ModelVersion version{.hash = text + labels_, .files = {from.model}, .weights = sha256(text), .listed = labels_};
+      return OpenedModel<std::string>{std::make_shared<std::string>(version.hash), version, text == "slow" ? "too slow" : ""};
     });
   }
 
   const TempFolder folder_ = TempFolder::make("slot").value();
-  const WatchedFiles files_{.model = folder_.path() + "/model.onnx", .others = {folder_.path() + "/model.yaml"}};
+  const WatchedFiles files_{.model = folder_.path() + "/model.onnx", .config = folder_.path() + "/model.yaml"};
   ManualClock clock_;
-  ModelSlot<std::string> slot_{"model", clock_};
+  std::string labels_;
+  std::optional<ModelSlot<std::string>> slot_{std::in_place, "model", folder_.path() + "/kept", clock_};
 };
 
 TEST_F(Slot, KeepsItsModelUntilAnotherHasLoaded) {
   write("first");
   ASSERT_TRUE(load());
-  const auto in_use = slot_.get().value();
-  EXPECT_FALSE(slot_.is_due(files_));
+  const auto in_use = slot_->get().value();
+  EXPECT_FALSE(slot_->is_due(files_));
   write("bad");
   EXPECT_FALSE(load());
   write("second");
   EXPECT_FALSE(load("the third"));
-  EXPECT_EQ(*slot_.get().value(), "first");
-  EXPECT_FALSE(slot_.is_due(files_)) << "the copy may still be running";
-  EXPECT_TRUE(slot_.is_due(files_));
+  EXPECT_EQ(*slot_->get().value(), "first");
+  EXPECT_FALSE(slot_->is_due(files_)) << "the copy may still be running";
+  EXPECT_TRUE(slot_->is_due(files_));
   ASSERT_TRUE(load());
-  EXPECT_EQ(*slot_.get().value(), "the third");
+  EXPECT_EQ(*slot_->get().value(), "the third");
   EXPECT_EQ(*in_use, "first");
 }
 
 TEST_F(Slot, RefusesAConfigThatHasLostItsEnd) {
   write("model");
-  const auto loads = [&](const char* config) { return write_file_atomic(files_.others[0], config) && load(); };
+  const auto loads = [&](const char* config) { return write_file_atomic(files_.config, config) && load(); };
   EXPECT_TRUE(loads("size: 8\nmean: 5\n"));
   EXPECT_TRUE(loads("size: 8\nmean: 5"));
   EXPECT_FALSE(loads("size: 8\n"));
   EXPECT_TRUE(loads("size: 8\n# no mean\n"));
 }
 
+TEST_F(Slot, StartsWithTheAcceptedVersionIfTheFilesFail) {
+  write("first");
+  ASSERT_TRUE(load());
+  for (const char* refused : {"bad", "slow"}) {
+    write(refused);
+    EXPECT_FALSE(load());
+    restart();
+    EXPECT_FALSE(load());
+    EXPECT_EQ(*slot_->get().value(), "first");
+  }
+  write("second");
+  ASSERT_TRUE(load());
+  write("bad");
+  restart();
+  EXPECT_FALSE(load());
+  EXPECT_EQ(*slot_->get().value(), "second");
+}
+
+TEST_F(Slot, NewWeightsWaitForLabelsThatNothingConfirms) {
+  labels_ = " a";
+  write("first");
+  ASSERT_TRUE(load());
+  write("second");
+  EXPECT_FALSE(load());
+  restart();
+  EXPECT_FALSE(load());
+  EXPECT_TRUE(slot_->awaits_other_half());
+  labels_ = " b";
+  ASSERT_TRUE(load());
+  EXPECT_EQ(*slot_->get().value(), "second b");
+  write("third");
+  EXPECT_FALSE(slot_->is_due(files_));
+  EXPECT_FALSE(load());
+  EXPECT_FALSE(slot_->is_due(files_));
+  clock_.advance(kOtherHalfWait);
+  EXPECT_TRUE(slot_->is_due(files_));
+  ASSERT_TRUE(load());
+  labels_ = " c";
+  ASSERT_TRUE(write_file_atomic(files_.config, "labels: c"));
+  EXPECT_TRUE(load()) << "late labels must not wait too";
+}
+
 TEST_F(Slot, RetriesAfterABackOff) {
   write("bad");
   for (int attempt = 0; attempt < 10; ++attempt) {
     EXPECT_FALSE(load());
-    EXPECT_EQ(slot_.get().error().message, "no model");
-    EXPECT_FALSE(slot_.is_due(files_));
+    EXPECT_EQ(slot_->get().error().message, "no model");
+    EXPECT_FALSE(slot_->is_due(files_));
     clock_.advance(std::chrono::seconds(10));
-    EXPECT_TRUE(slot_.is_due(files_));
+    EXPECT_TRUE(slot_->is_due(files_));
   }
 }
 

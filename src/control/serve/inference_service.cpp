@@ -54,7 +54,7 @@ Status InferenceService::reconcile(const Repository& repository, const Control& 
     ServedModel& model = *wanted.emplace_back(model_of(entry));
     Status loaded = model.reconcile(entry, control);
     TIDELINE_CHECK_OK(control.check());
-    goes_on = goes_on || loaded.has_value() || is_unreachable(loaded.error());
+    goes_on = goes_on || loaded.has_value() || is_unreachable(loaded.error()) || model.is_about_to_load();
     if (loaded) continue;
     if (goes_on || repository.entries.size() > 1) log(LogLevel::kError, printable(*model.why_not_loaded(), 1000));
     if (first) first = with_context(std::move(loaded).error(), fmt::format("model '{}'", printable(model.name())));

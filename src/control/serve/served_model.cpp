@@ -101,7 +101,7 @@ ServedModel::ServedModel(const RepositoryEntry& entry, const ServeOptions& optio
       number_(entry.version),
       options_(options),
       queue_(options.queue),
-      slot_(fmt::format("model '{}' version {}", printable(name_), number_)),
+      slot_(fmt::format("model '{}' version {}", printable(name_), number_), account_version_folder(entry.model)),
       nodes_([&options](const CancelToken& stop) { return reach_all_nodes(options.task, options.access, stop); }) {}
 
 Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const std::string& model, const std::string& config,
@@ -132,9 +132,8 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const st
   return Entrance{std::move(deployment), std::move(inputs), file};
 }
 
-Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const RepositoryEntry& entry,
+Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const WatchedFiles& entry,
                                                                            const Control& control) const {
-  if (entry.error) return *entry.error;
   ModelArguments arguments;
   arguments.config = entry.config;
   TIDELINE_TRY(const Configured configured, configure(arguments));
@@ -174,15 +173,29 @@ Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const
   return loaded;
 }
 
+Result<OpenedModel<ServedModel::Loaded>> ServedModel::open_version(const WatchedFiles& files, const Control& control) const {
+  TIDELINE_TRY(const std::shared_ptr<Loaded> loaded, open_deployments(files, control));
+  const Deployment& deployment = loaded->configured();
+  OpenedModel<Loaded> opened{loaded, deployment.model_version()};
+  if (const std::optional<Millis> time = deployment.predicted(); time && *time > options_.task.timeout)
+    opened.too_slow =
+        fmt::format("a request would take {}, but --timeout is {}", format_millis(*time), format_millis(options_.task.timeout));
+  return opened;
+}
+
 Status ServedModel::reconcile(const RepositoryEntry& entry, const Control& control) {
-  const WatchedFiles files{.model = entry.model, .others = {entry.config, entry.sample}};
+  const WatchedFiles files{entry.model, entry.config, entry.sample};
   if (replan_ == Replan::kAwaitsNodes && !nodes_.failure()) {
     replan_ = Replan::kDue;
     slot_.expire();
   }
   const std::optional<Error> before = slot_.failure();
   if ((before || slot_.get()) && !slot_.is_due(files)) return {};
-  const Status loaded = slot_.load(files, [&] { return open_deployments(entry, control); });
+  const Status loaded = slot_.load(files, [&](const WatchedFiles& from) -> Result<OpenedModel<Loaded>> {
+    // No kept version may answer for a model that its repository has withdrawn.
+    if (entry.error) return *entry.error;
+    return open_version(from, control);
+  });
   const auto running = slot_.get();
   if (!loaded) return running || (before && before->message == loaded.error().message) ? Status() : loaded;
   const auto lacks_profile = [](const std::optional<Entrance>& entrance) {
@@ -372,6 +385,7 @@ Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferReque
   }
   nlohmann::ordered_json head{{"model_name", name()}, {"model_version", version()}};
   if (request.id) head["id"] = std::move(*request.id);
+  head["parameters"]["model_hash"] = loaded.configured().model_hash();
   if (!answer->variant.empty()) head["parameters"]["variant"] = answer->variant;
   if (!answer->exit.empty()) head["parameters"]["exit"] = answer->exit;
   if (!answer->left_by.empty()) head["parameters"]["gate"] = answer->left_by;
@@ -398,6 +412,7 @@ void ServedModel::add_metrics(metrics::Exposition& exposition) {
   exposition.add(metrics::kRequestsQueued, labels, static_cast<double>(queued.waiting));
   if (why_not_loaded()) return;
   const std::shared_ptr<Loaded> loaded = *slot_.get();
+  exposition.add(metrics::kModelInfo, {{"model", name()}, {"model_hash", loaded->configured().model_hash()}}, 1);
   const MutexLock lock(mutex_);
   for (const auto& [link, bytes] : link_bytes_) exposition.add(metrics::kLinkBytes, {{"link", link}}, bytes);
   metrics::add_route_results(exposition, labels, route_results_.counts());

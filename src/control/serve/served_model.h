@@ -43,6 +43,9 @@ class ServedModel {
   // meanwhile. Returns an error only when it is new and leaves the model without a deployment.
   Status reconcile(const RepositoryEntry& entry, const Control& control);
 
+  // Whether it will load without any further change of its files.
+  bool is_about_to_load() const { return slot_.awaits_other_half(); }
+
   const std::string& name() const { return name_; }
   std::uint64_t number() const { return number_; }
   std::string version() const { return std::to_string(number_); }
@@ -76,9 +79,12 @@ class ServedModel {
     bool has_noise = false;
     std::size_t output_steps = 0;
     const Entrance& default_entrance() const { return tensors ? *tensors : *images; }
+    // The one that uses model.yaml.
+    const Deployment& configured() const { return (images ? *images : *tensors).deployment; }
   };
 
-  Result<std::shared_ptr<Loaded>> open_deployments(const RepositoryEntry& entry, const Control& control) const;
+  Result<OpenedModel<Loaded>> open_version(const WatchedFiles& files, const Control& control) const;
+  Result<std::shared_ptr<Loaded>> open_deployments(const WatchedFiles& entry, const Control& control) const;
   Result<Entrance> open_entrance(TaskSpec task, const std::string& model, const std::string& config, const std::string& sample,
                                  const Control& control) const;
   http::Response respond(const http::Request& request, SteadyTime arrived);

@@ -1,24 +1,21 @@
 #include "control/site/folder_edit.h"
 
 #include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <utility>
 #include <vector>
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "control/site/folder.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/platform/descriptor.h"
 #include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
+#include "core/platform/private_copy.h"
 #include "core/platform/private_file.h"
 #include "core/platform/private_folders.h"
 #include "net/authority/folder.h"
@@ -54,20 +51,6 @@ bool have_equal_content(const std::string& first, const std::string& second) {
     if (one.gcount() != other.gcount() || left != right) return false;
   }
   return one.eof() && other.eof();
-}
-
-Status copy_private_file(const std::string& original, const std::string& path) {
-  const std::string partial = path + ".partial";
-  ::unlink(partial.c_str());
-  const Descriptor to(::open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  const Descriptor from(::open(original.c_str(), O_RDONLY | O_CLOEXEC));
-  ssize_t sent = from && to ? 1 : -1;
-  while (sent > 0) sent = ::sendfile(to.get(), from.get(), nullptr, kEditPieceBytes);
-  if (sent == 0 && ::fsync(to.get()) == 0 && ::rename(partial.c_str(), path.c_str()) == 0) return {};
-  Error error{ErrorCode::kInvalidArgument,
-              fmt::format("cannot copy {} to {}: {}", printable(original, 400), printable(path, 400), std::strerror(errno))};
-  ::unlink(partial.c_str());
-  return error;
 }
 
 // The entries of that type at any depth, relative to `root`, parents first. Links are not followed.

@@ -125,14 +125,14 @@ Status Host::start(Node node, const CancelToken& cancel) {
 
 const Node* Host::own_node() const { return child_ ? &child_->process->cluster().nodes.front() : nullptr; }
 
-Result<fleet::Fleet> Host::load_fleet(const CancelToken& cancel, const FolderEdit* edit) {
+Result<fleet::Fleet> Host::load_fleet(const CancelToken& cancel, const FolderEdit* edit, const fleet::ModelChoice& choose) {
   TIDELINE_CHECK_OK(read_variables(edit));
   const auto staged = [&](const std::string& path) {
     if (edit == nullptr || (!folder_ && path != fleet_file_)) return path;
     return edit->staged(path == fleet_file_ ? edited_file(path) : path);
   };
   // A site outlasts the removal of its last source.
-  TIDELINE_TRY(fleet::Fleet fleet, fleet::load_staged_fleet(fleet_file_, folder_.has_value(), staged));
+  TIDELINE_TRY(fleet::Fleet fleet, fleet::load_staged_fleet(fleet_file_, folder_.has_value(), staged, choose));
   if (fleet.is_local && credentials_) return Error{ErrorCode::kInvalidArgument, "--trust needs a `cluster` in the fleet file"};
   const Node* const wanted = fleet.is_local ? &fleet.cluster.nodes.front() : own_node_in(fleet.cluster, settings_);
   if (!std::exchange(has_loaded_, true) && wanted != nullptr) {

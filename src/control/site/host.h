@@ -15,6 +15,7 @@
 #include "control/site/folder.h"
 #include "core/base/cancel.h"
 #include "planning/fleet/fleet.h"
+#include "planning/fleet/fleet_loader.h"
 
 namespace tideline::trust {
 class Credentials;
@@ -43,7 +44,8 @@ class Host {
   void keep_node_in_folder() { keeps_node_in_folder_ = true; }
   // The fleet, with the real address of the own node. The first call starts that; later ones may come from another thread. Each
   // call reads the site's secrets again. With `edit` it is the staged fleet, and the secrets in use keep their values.
-  Result<fleet::Fleet> load_fleet(const CancelToken& cancel, const FolderEdit* edit = nullptr);
+  Result<fleet::Fleet> load_fleet(const CancelToken& cancel, const FolderEdit* edit = nullptr,
+                                  const fleet::ModelChoice& choose = nullptr);
   // Starts the own node again if it has exited, with a back-off. Call it regularly, on the thread of the first load_fleet().
   // Returns lines for the log.
   std::vector<std::string> supervise(const CancelToken& cancel);

@@ -2,7 +2,7 @@
 tideline_library(watch ONCE
   SOURCES change_reports.cpp detector_size.cpp edit_check.cpp ending.cpp fleet_text.cpp handed_files.cpp model_choice.cpp pace.cpp
           secrets.cpp sink_edits.cpp site.cpp site_editor.cpp site_import.cpp site_store.cpp stored_site.cpp task_edits.cpp
-          phone_access.cpp sink_tasks.cpp
+          phone_access.cpp previous_model.cpp sink_tasks.cpp
   DEPENDS tideline_autoconfig tideline_base tideline_coordinator tideline_endpoints tideline_fleet tideline_platform tideline_site
   PRIVATE tideline_camera tideline_http tideline_hub tideline_image tideline_launch tideline_load tideline_yaml_edit fmt::fmt
           nlohmann_json::nlohmann_json)

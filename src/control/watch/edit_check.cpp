@@ -53,12 +53,18 @@ Result<std::vector<std::string>> check_edit(const TaskCaller& caller, site::Host
   TIDELINE_TRY(const fleet::Fleet staged, host.load_fleet(caller.control.cancel, &edit));
   TIDELINE_CHECK_OK(fleet::check_sink_classes(staged, &check.before));
   TIDELINE_CHECK_OK(fleet::check_sinks(staged, check.before));
+  fleet::UpdateTrial trial = check.trial;
+  if (trial.folder.empty()) trial.folder = fleet::kept_models_folder(host.fleet_file() + ".state");
   const auto fit = [&](fleet::Profiling profiling) -> Result<std::vector<std::string>> {
     TIDELINE_TRY(const fleet::LoadedFleet loaded, load_fleet_to_run(caller, staged, profiling, check.profile_seconds));
     TIDELINE_CHECK_OK(check_sources(loaded, check.before, caller.control));
-    // Admission decides once their nodes are back.
-    if (std::ranges::any_of(loaded.pending, &fleet::PendingProfiles::has_waiting_tasks)) return std::vector<std::string>();
-    return fit_tasks(edit, loaded.fleet, loaded.profiles, check.tasks);
+    std::vector<std::string> notes;
+    // Otherwise admission decides once their nodes are back.
+    if (std::ranges::none_of(loaded.pending, &fleet::PendingProfiles::has_waiting_tasks)) {
+      TIDELINE_TRY(notes, fit_tasks(edit, loaded.fleet, loaded.profiles, check.tasks));
+    }
+    TIDELINE_CHECK_OK(fleet::check_new_versions(caller, trial, loaded.fleet, loaded.profiles, loaded.models));
+    return notes;
   };
   auto notes = fit(fleet::Profiling::kToEdit);
   if (notes || notes.error().code != ErrorCode::kInfeasible || staged.cluster.nodes.size() == 1) return notes;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "control/api/caller.h"
+#include "control/launch/fleet_update.h"
 #include "control/site/folder_edit.h"
 #include "control/site/host.h"
 
@@ -14,6 +15,7 @@ struct EditCheck {
   fleet::Fleet before;             // Its sources and sinks may be in use.
   std::vector<std::string> tasks;  // as in EditedSite
   double profile_seconds = 0;
+  fleet::UpdateTrial trial = {};  // without a folder: that of the site's usual state file
 };
 
 // Loads the staged fleet and its models, tries the new sources and sinks, fits the tasks to the machines, and commits. It waits

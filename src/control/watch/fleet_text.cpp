@@ -18,22 +18,6 @@ Keys keys_of_node(const YamlNode& node) {
 
 }  // namespace
 
-std::string flow_yaml(const YamlNode& node) {
-  std::vector<std::string> parts;
-  if (const auto list = node.list()) {
-    for (const YamlNode& item : *list) parts.push_back(flow_yaml(item));
-    return fmt::format("[{}]", fmt::join(parts, ", "));
-  }
-  if (const auto map = node.map()) {
-    for (const auto& [key, value] : map->entries())
-      parts.push_back(fmt::format("{}: {}", site::yaml_string(key), flow_yaml(value)));
-    return fmt::format("{{{}}}", fmt::join(parts, ", "));
-  }
-  const auto text = node.text();
-  if (!text) return "null";
-  return node.number() || node.boolean_or(false) ? *text : site::yaml_string(*text);
-}
-
 Keys keys_of(const std::string& yaml) {
   const auto root = parse_yaml(yaml, "");
   return root ? keys_of_node(*root) : Keys();

@@ -8,12 +8,9 @@
 #include <vector>
 
 #include "control/site/folder.h"
-#include "core/base/yaml.h"
+#include "core/yaml_edit/yaml_edit.h"
 
 namespace tideline::watch {
-
-// On one line. Equal values give equal texts.
-std::string flow_yaml(const YamlNode& node);
 
 // The keys of a map, with their values as flow_yaml() writes them.
 using Keys = site::Texts;

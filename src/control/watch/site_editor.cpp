@@ -20,6 +20,7 @@
 #include "core/platform/command_folder.h"
 #include "core/platform/files.h"
 #include "models/model/data_files.h"
+#include "models/model/hub_layout.h"
 #include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/second_task.h"
 #include "planning/fleet/task_zones.h"
@@ -128,7 +129,8 @@ class SiteEditor {
     const auto is_letter = [](char each) { return each >= 'a' && each <= 'z'; };
     if (!is_name(stem) || !is_letter(stem.front()) || stem == "null") stem = "model";
     std::string entry = stem;
-    for (int number = 2; text_.find("models", entry) || entry == site_.model_entry || entry == "leakage"; ++number)
+    for (int number = 2; text_.find("models", entry) || entry == site_.model_entry || entry == "leakage" || entry == "onnx";
+         ++number)
       entry = fmt::format("{}{}", stem, number);
     return entry;
   }
@@ -222,8 +224,11 @@ class SiteEditor {
   Status retire_companions() {
     for (const auto& [model, original] : imported_.copies) {
       if (!model.ends_with(".onnx")) continue;
-      for (const char* extension : {".yaml", ".leakage.json", ".readings", ".onnx.origin"}) {
-        const std::string name = fs::path(model).replace_extension(extension).string(), path = path_in(stored_.folder, name);
+      std::vector<std::string> names{hub_config_folder(model) / kHubConfigFile, hub_config_folder(model) / kHubProcessorFile};
+      for (const char* extension : {".yaml", ".leakage.json", ".readings", ".onnx.origin"})
+        names.push_back(fs::path(model).replace_extension(extension));
+      for (const std::string& name : names) {
+        const std::string path = path_in(stored_.folder, name);
         std::error_code ignored;
         const auto names_it = [&](const fleet::FleetModel& each) { return fs::equivalent(each.config, path, ignored); };
         if (imported_.copies.contains(name) || imported_.files.contains(name) ||

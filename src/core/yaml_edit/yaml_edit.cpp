@@ -5,6 +5,7 @@
 
 #include <fmt/ranges.h>
 #include <yaml-cpp/yaml.h>
+#include <nlohmann/json.hpp>
 
 #include "core/base/check.h"
 #include "core/base/text.h"
@@ -207,6 +208,29 @@ Result<std::string> edit_yaml(const std::string& text, std::string_view name, co
     return refusal;
   }
   return text.substr(0, mark) + edited;
+}
+
+std::string quoted_yaml(const std::string& text) {
+  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+std::string flow_yaml(const YamlNode& node, const std::map<std::string, std::string>& replaced) {
+  const auto scalar = [](const std::string& text) {
+    const bool is_plain = !text.empty() && text != "-" && text != "null" &&
+                          text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789E_.+-") == std::string::npos;
+    return is_plain ? text : quoted_yaml(text);
+  };
+  if (!node.present()) return "null";
+  if (const auto text = node.text()) return scalar(replaced.contains(*text) ? replaced.at(*text) : *text);
+  std::vector<std::string> parts;
+  if (const auto list = node.list()) {
+    for (const YamlNode& item : *list) parts.push_back(flow_yaml(item, replaced));
+    return fmt::format("[{}]", fmt::join(parts, ", "));
+  }
+  const auto map = node.map();
+  if (!map) return "null";
+  for (const auto& [key, value] : map->entries()) parts.push_back(scalar(key) + ": " + flow_yaml(value, replaced));
+  return fmt::format("{{{}}}", fmt::join(parts, ", "));
 }
 
 }  // namespace tideline

@@ -50,6 +50,15 @@ bool makes_boxes(const OutputStep& step) { return step.kind == OutputKind::kBoxe
 
 }  // namespace
 
+std::int64_t class_count_of(const Chain& chain) {
+  for (std::size_t k = 0; k < chain.output_steps.size(); ++k) {
+    const std::span in(chain.cuts[chain.output_cut() + k].tensors);
+    const auto classes = class_count(chain.output_steps[k], in.first(in.size() - chain.state.size()));
+    if (classes && *classes != kUnknownDim) return *classes;
+  }
+  return kUnknownDim;
+}
+
 Result<std::string> check_labels(const Chain& chain, const std::vector<std::string>& labels) {
   if (labels.empty()) return std::string();
   for (std::size_t k = 0; k < chain.output_steps.size(); ++k) {

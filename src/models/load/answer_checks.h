@@ -12,6 +12,9 @@
 
 namespace tideline {
 
+// How many classes the output steps choose from; kUnknownDim if the model does not show it.
+std::int64_t class_count_of(const Chain& chain);
+
 // kInvalidArgument when the model has another number of classes than there are labels; both numbers, the shape and the likely
 // reason are named. A classifier may have labels for its first classes only: that is a note, unless one alone is missing, which
 // usually is the background in front of the others. Empty: nothing to say.

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/base/result.h"
+#include "models/load/class_names.h"
 #include "models/load/load.h"
 #include "models/model/model.h"
 #include "models/model/model_config.h"
@@ -19,7 +20,7 @@ namespace tideline {
 struct Configured {
   std::map<std::string, std::vector<std::int64_t>> shapes;
   std::optional<InputSection> section;
-  std::optional<OutputSection> output;  // its labels are there, from whichever file
+  std::optional<OutputSection> output;  // with its labels, whether it lists them or the model's files state them
   std::optional<double> accuracy;
   std::vector<ExitSection> exits;
   std::vector<GateSection> gates;
@@ -30,6 +31,9 @@ struct Configured {
   std::vector<ConstantSection> constants = {};
   std::optional<NoiseSection> noise = {};
   std::vector<ResultSection> results = {};
+  std::string text = {};               // of model.yaml
+  std::optional<Sha256> weights = {};  // its `model_sha256`
+  bool lists_labels = false;
 
   // Outputs that are early ones: `exits`, and those of gates that have no accuracy there.
   std::vector<std::string> exit_names() const;
@@ -38,6 +42,9 @@ struct Configured {
   ModelOptions model_options() const;
 };
 Result<Configured> configure(const ModelArguments& arguments);
+
+ModelVersion version_of(const ModelArguments& arguments, const Configured& configured, const Sha256& weights,
+                        const ClassNames& names);
 
 // load_model() with what is said here; `arguments.config` is not read again.
 Result<LoadedModel> load_configured(Configured configured, const ModelArguments& arguments, const Control& control);

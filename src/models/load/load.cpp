@@ -25,12 +25,14 @@
 #include "models/load/false_sizes.h"
 #include "models/load/fixed_inputs.h"
 #include "models/load/inputs.h"
+#include "models/load/measured_weights.h"
 #include "models/load/multi_view.h"
 #include "models/load/open_constants.h"
 #include "models/load/raw_inputs.h"
 #include "models/load/result_parts.h"
 #include "models/load/signal_input.h"
 #include "models/load/signal_sample.h"
+#include "models/model/file_facts.h"
 #include "models/model/graph_hash.h"
 #include "models/model/model_config.h"
 #include "models/model/open_chain.h"
@@ -272,6 +274,37 @@ Status read_labels(const std::string& config, OutputSection& output) {
   return {};
 }
 
+// For callers that do not load the model. Loading decides again, by the weights that it has read, and reports any mistake.
+void take_stated_names(const ModelArguments& arguments, Configured& configured) {
+  std::error_code ignored;
+  if (!configured.output || configured.lists_labels || !has_classes(configured.output->steps) ||
+      !std::filesystem::is_regular_file(arguments.model, ignored))
+    return;
+  const auto outline = read_outline(arguments.model);
+  if (!outline) return;
+  auto names = class_names_of(*configured.output, stated_by(*outline, read_hub_files(arguments.model)), kUnknownDim, {});
+  if (names) configured.output->labels = std::move(names->labels);
+}
+
+// `own`: the classes of the model's own label.
+Result<ClassNames> settle_class_names(const Model& model, const Chain& chain, const ModelArguments& arguments,
+                                      const Configured& configured, const std::vector<std::string>& own) {
+  if (!configured.output) return ClassNames();
+  OutputSection output = *configured.output;
+  if (!has_classes(output.steps) || !arguments.needs_labels) return ClassNames{.labels = std::move(output.labels)};
+  if (!configured.lists_labels) output.labels.clear();
+  const StatedModel stated = own.empty()
+                                 ? stated_by(outline_of(model), read_hub_files(arguments.model), file_facts(model).classes)
+                                 : stated_by({}, {}, own);
+  // The list is the full model's, with which check_variant() compares a variant.
+  const bool is_for_these =
+      !arguments.variant.empty() || (configured.weights && configured.lists_labels &&
+                                     has_measured_weights(*configured.weights, model.sha256(), arguments.model));
+  if (!arguments.variant.empty() && stated.labels.empty()) output.renamed.clear();
+  return class_names_of(output, stated, class_count_of(chain),
+                        {std::string(source_name(arguments.config)), configured.text, model.sha256(), is_for_these});
+}
+
 Status configure_variants(const ModelArguments& arguments, std::vector<VariantSection> variants, Configured& configured) {
   if (!variants.empty() && arguments.config == kStandardInput)
     return Error{ErrorCode::kInvalidArgument, "the paths of `variants` are relative to model.yaml: give --config as a file"};
@@ -321,8 +354,9 @@ ModelOptions Configured::model_options() const {
 Result<Configured> configure(const ModelArguments& arguments) {
   Configured configured;
   if (!arguments.config.empty()) {
-    TIDELINE_TRY(const std::string yaml, read_source(arguments.config, limits::kYamlFileBytesMax));
-    TIDELINE_TRY(ModelConfig config, parse_model_config(yaml, source_name(arguments.config)));
+    TIDELINE_TRY(configured.text, read_source(arguments.config, limits::kYamlFileBytesMax));
+    TIDELINE_TRY(ModelConfig config, parse_model_config(configured.text, source_name(arguments.config)));
+    configured.weights = config.weights;
     configured.section = std::move(config.input);
     configured.signal = std::move(config.signal);
     configured.state = std::move(config.state);
@@ -341,6 +375,8 @@ Result<Configured> configure(const ModelArguments& arguments) {
         if (!model->config.empty()) model->config = beside(arguments.config, model->config);
       }
     if (configured.output && arguments.needs_labels) TIDELINE_CHECK_OK(read_labels(arguments.config, *configured.output));
+    configured.lists_labels = configured.output && !configured.output->labels.empty();
+    if (arguments.needs_labels) take_stated_names(arguments, configured);
     for (TensorSpec& spec : config.shapes) configured.shapes[spec.name] = std::move(spec.shape);
   }
   for (const std::string& shape : arguments.shapes) TIDELINE_CHECK_OK(parse_shape(shape, configured.shapes));
@@ -375,7 +411,6 @@ Result<Chain> cut(const Model& model, ChainOptions& options, const ModelArgument
   return make_chain(model.graph(), model.sha256(), options);
 }
 
-const std::vector<std::string> kNoLabels;
 constexpr std::string_view kReading = "Reading the model";
 constexpr std::size_t kReadingSteps = 3;
 
@@ -390,8 +425,7 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   TIDELINE_TRY(std::unique_ptr<Engine> engine, make_engine({.threads = arguments.threads}));
   ChainOptions options{.exits = configured.exit_names()};
   if (configured.output) options.output_steps = configured.output->steps;
-  if (configured.output && configured.output->labels.empty())
-    configured.output->labels = own_class_names(model, options.output_steps);
+  const std::vector<std::string> own_classes = own_class_names(model, options.output_steps);
   TIDELINE_CHECK_OK(rank_by_own_label(model, options.output_steps));
   if (section) {
     TIDELINE_TRY(const TensorSpec* spec, image_input(model, *section));
@@ -455,7 +489,10 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
   TIDELINE_CHECK_OK(check_defaults_obey_noise(model.graph(), chain, arguments, fixed));
   if (is_recogniser(chain.output_steps) && arguments.needs_labels)
     TIDELINE_CHECK_OK(settle_characters(model, chain, configured.output->labels));
-  TIDELINE_TRY(std::string labels_note, check_labels(chain, configured.output ? configured.output->labels : kNoLabels));
+  TIDELINE_TRY(ClassNames names, settle_class_names(model, chain, arguments, configured, own_classes));
+  TIDELINE_TRY(std::string labels_note, check_labels(chain, names.labels));
+  if (labels_note.empty()) labels_note = names.note;
+  ModelVersion version = arguments.needs_labels ? version_of(arguments, configured, model.sha256(), names) : ModelVersion();
   TIDELINE_CHECK_OK(check_value_sections(configured.named_values, chain.cuts.back().tensors));
   TIDELINE_TRY(ResultParts result_parts, find_result_parts(model.graph(), chain, configured));
   std::vector<LoadedExit> exits;
@@ -482,7 +519,7 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
                      std::move(sample),
                      std::move(made_up),
                      given.named,
-                     configured.output ? std::move(configured.output->labels) : std::vector<std::string>(),
+                     std::move(names.labels),
                      configured.accuracy,
                      std::move(exits),
                      std::move(labels_note),
@@ -493,7 +530,8 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
                      std::move(variants),
                      arguments.variant,
                      std::move(configured.named_values),
-                     std::move(result_parts)};
+                     std::move(result_parts),
+                     std::move(version)};
 }
 
 bool fits_known_chains(const LoadedModel& loaded, const std::vector<Sha256>& known) {
@@ -547,10 +585,12 @@ Result<LoadedModel> load_configured(Configured configured, const ModelArguments&
 
 Result<LoadedModel> load_model_bytes(std::string_view onnx, std::string_view name, const ModelArguments& arguments,
                                      const Control& control) {
-  TIDELINE_TRY(Configured configured, configure(arguments));
+  ModelArguments without_file = arguments;
+  without_file.model = "-";
+  TIDELINE_TRY(Configured configured, configure(without_file));
   control.report({kReading, 0, kReadingSteps, ""});
   TIDELINE_TRY(Model model, Model::parse(onnx, name, "", configured.model_options()));
-  return load(std::move(model), std::move(configured), arguments, control);
+  return load(std::move(model), std::move(configured), without_file, control);
 }
 
 Result<const Chain*> chain_to(const LoadedModel& loaded, const std::string& exit) {

@@ -13,6 +13,7 @@
 
 #include "core/base/control.h"
 #include "models/engine/engine.h"
+#include "models/load/model_version.h"
 #include "models/model/chain.h"
 #include "models/model/gate_section.h"
 #include "models/model/model.h"
@@ -91,6 +92,7 @@ struct LoadedModel {
   std::string variant = {};                  // the name of the variant that this is; empty: the full model
   std::vector<ValueSection> named_values = {};
   ResultParts result_parts = {};  // how its results are compared
+  ModelVersion version = {};
 
   // Of `sample`, as ClusterClient::run takes them.
   std::vector<TensorView> sample_views() const;

@@ -57,6 +57,10 @@ Status check_variant(const LoadedModel& full, const LoadedModel& variant) {
     if (const std::string why = interface_difference(full.model.graph(), variant.model.graph(), of_inputs); !why.empty())
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("{} must have the model's inputs and outputs, but {}", variant_title(variant.variant), why)};
+  if (!full.version.stated.empty() && !variant.version.stated.empty() && full.version.stated != variant.version.stated)
+    return Error{
+        ErrorCode::kInvalidArgument,
+        fmt::format("{} names other classes than the model: make it again from these weights", variant_title(variant.variant))};
   return {};
 }
 

@@ -67,11 +67,12 @@ Result<std::vector<ExitSection>> read_exits(const YamlNode& node) {
 }
 
 // It is compared only where a plan relies on it (models/load/measured_weights.h).
-Status check_model_hash(const YamlNode& node) {
-  if (!node.present()) return {};
+Result<std::optional<Sha256>> read_model_hash(const YamlNode& node) {
+  if (!node.present()) return std::optional<Sha256>();
   TIDELINE_TRY(const std::string hex, node.text());
-  if (!parse_sha256(hex)) return node.error("expected the 64 hexadecimal digits that `tideline inspect` prints as sha256");
-  return {};
+  const auto hash = parse_sha256(hex);
+  if (!hash) return node.error("expected the 64 hexadecimal digits that `tideline inspect` prints as sha256");
+  return std::optional(*hash);
 }
 
 Result<VariantSection> read_variant(const YamlNode& item, const ModelConfig& config) {
@@ -190,7 +191,7 @@ Result<ModelConfig> parse_model_config(std::string_view yaml, std::string_view n
   const YamlNode state = map.optional("state");
   const YamlNode constants = map.optional("constants");
   const YamlNode noise = map.optional("noise");
-  TIDELINE_CHECK_OK(check_model_hash(map.optional("model_sha256")));
+  TIDELINE_TRY(config.weights, read_model_hash(map.optional("model_sha256")));
   if (!noise.present() && has_unread_noise(yaml))
     return root.error("`noise` stands after `---` or `...`, where it is not read: remove that marker");
   TIDELINE_CHECK_OK(map.finish());

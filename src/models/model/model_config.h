@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/hash.h"
 #include "core/base/result.h"
 #include "core/tensor/tensor.h"
 #include "models/input/input_section.h"
@@ -55,6 +56,7 @@ struct ModelConfig {
   std::vector<ConstantSection> constants = {};
   std::optional<NoiseSection> noise = {};
   std::vector<ResultSection> results = {};
+  std::optional<Sha256> weights = {};  // `model_sha256`
 };
 
 // `name` is what errors call the text. kInvalidArgument with file, line and column.

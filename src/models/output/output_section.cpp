@@ -434,6 +434,7 @@ Result<OutputSection> read_output_section(const YamlNode& node, const StepSize& 
   const YamlNode tensors = map.optional("tensors");
   const YamlNode steps = tensor.present() || tensors.present() ? map.optional("steps") : map.required("steps");
   const YamlNode labels = map.optional("labels");
+  const YamlNode rename = map.optional("rename");
   TIDELINE_CHECK_OK(map.finish());
   if (tensor.present() && tensors.present()) return tensors.error("give 'tensor' or 'tensors', not both");
   if (tensor.present()) {
@@ -449,6 +450,16 @@ Result<OutputSection> read_output_section(const YamlNode& node, const StepSize& 
       if (std::find(section.tensors.begin(), section.tensors.end(), name) != section.tensors.end())
         return each.error(fmt::format("'{}' is named twice", printable(name)));
       section.tensors.push_back(std::move(name));
+    }
+  }
+  if (rename.present()) {
+    if (labels.present() || !steps.present()) return rename.error("it needs `steps`, and cannot be combined with `labels`");
+    TIDELINE_TRY(const YamlMap names, rename.map());
+    for (const auto& [stated, own] : names.entries()) {
+      TIDELINE_TRY(const std::string name, own.text());
+      if (name.empty() || name.size() > limits::kLabelBytesMax || terminal_safe(name) != name)
+        return own.error(fmt::format("expected a name of 1 to {} bytes without control characters", limits::kLabelBytesMax));
+      section.renamed[stated] = name;
     }
   }
   if (!steps.present()) {

@@ -13,6 +13,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -90,10 +91,11 @@ struct OutputStep {
 };
 
 struct OutputSection {
-  std::vector<std::string> tensors;  // empty: the model's only output
-  std::vector<OutputStep> steps;     // none: the outputs stay raw
-  std::vector<std::string> labels;   // of classes, from 0; for reports, no part of what is computed
-  std::string labels_file;           // ... or the file that has one on each line
+  std::vector<std::string> tensors;                 // empty: the model's only output
+  std::vector<OutputStep> steps;                    // none: the outputs stay raw
+  std::vector<std::string> labels;                  // of classes, from 0; for reports, no part of what is computed
+  std::string labels_file;                          // ... or the file that has one on each line
+  std::map<std::string, std::string> renamed = {};  // without those two: other names for some that the model's files state
   bool operator==(const OutputSection&) const = default;
 };
 

@@ -20,6 +20,8 @@ inline constexpr CounterName kDeadlinesMissed{"tideline_deadlines_missed_total",
 inline constexpr GaugeName kRequestsInFlight{"tideline_requests_in_flight", "Requests that have started and not finished."};
 inline constexpr GaugeName kRequestsQueued{"tideline_requests_queued", "Requests that are waiting to start."};
 inline constexpr CounterName kPlanSwitches{"tideline_plan_switches_total", "Plan changes caused by adaptation or fail-over."};
+// Second label: `model_hash`.
+inline constexpr GaugeName kModelInfo{"tideline_model_info", "1 for the version of the model that runs."};
 // Label: `link`.
 inline constexpr CounterName kLinkBytes{"tideline_link_bytes_total", "Tensor bytes sent over a link."};
 

@@ -462,8 +462,10 @@ Status CameraStream::try_change(const Begun& next, Start start) {
                               camera::demand_for(request.frame_scale, needs_images(request, publisher.get(), task))));
   }
   if (terms) set_drop_rule(*terms, request, camera.get(), task);
+  // A new model version is a new stream, which takes over the reservation of its task.
+  const std::string account = task.fleet.empty() ? id_.hex() : fmt::format(" {} {}", task.fleet, request.task);
   const StreamCaller caller{place_.transport, place_.node, place_.address, session_owner(*next),
-                            wire::account_named(place_.node + id_.hex())};
+                            wire::account_named(place_.node + account)};
   TIDELINE_TRY(std::shared_ptr<SourceGates> gates, hosted->program.make_gates(request, caller, stop_));
   wire::StartStream allowed = request;
   std::shared_ptr<StreamBudget> budget;

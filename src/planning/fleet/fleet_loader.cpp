@@ -104,7 +104,8 @@ void stage_secrets(const StagedPath& staged, answers::AnswerSink& sink) {
     *file = staged_path(staged, *file);
 }
 
-Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path, const StagedPath& staged = nullptr) {
+Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path, const StagedPath& staged = nullptr,
+                            const ModelChoice& choose = nullptr) {
   const auto beside = [&](const std::string& file) { return staged_path(staged, beside_fleet(path, file)); };
   fleet.folder = std::filesystem::path(path).parent_path().string();
   fleet.cluster_file = fleet.is_local ? path : beside_fleet(path, fleet.cluster_file);
@@ -117,6 +118,7 @@ Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path, const StagedPa
     if (!hub::is_reference(model.file)) model.file = beside(model.file);
     for (std::string* file : {&model.config, &model.input, &model.profile}) *file = beside(*file);
     for (auto& [node, file] : model.profiles) file = beside(file);
+    if (choose) choose(model);
   }
   for (std::size_t m = 0, of_file = fleet.models.size(); m < of_file; ++m) read_model_traits(fleet, m);
   if (const Status fits = check_task_zones(fleet, fleet.tasks); !fits) return with_context(fits.error(), path);
@@ -149,19 +151,20 @@ Result<Fleet> resolve_fleet(Fleet fleet, const std::string& path, const StagedPa
   return fleet;
 }
 
-Result<Fleet> load_fleet_file(const std::string& path, bool may_be_empty, const StagedPath& staged) {
+Result<Fleet> load_fleet_file(const std::string& path, bool may_be_empty, const StagedPath& staged,
+                              const ModelChoice& choose = nullptr) {
   TIDELINE_TRY(const std::string text, read_file(staged_path(staged, path), limits::kYamlFileBytesMax));
   const auto cluster_of = [&](const std::string& file) { return load_cluster(staged_path(staged, beside_fleet(path, file))); };
   TIDELINE_TRY(Fleet fleet, parse_fleet(text, path, cluster_of, may_be_empty));
-  return resolve_fleet(std::move(fleet), path, staged);
+  return resolve_fleet(std::move(fleet), path, staged, choose);
 }
 
 }  // namespace
 
 Result<Fleet> load_fleet(const std::string& path, bool may_be_empty) { return load_staged_fleet(path, may_be_empty, nullptr); }
 
-Result<Fleet> load_staged_fleet(const std::string& path, bool may_be_empty, const StagedPath& staged) {
-  TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty, staged));
+Result<Fleet> load_staged_fleet(const std::string& path, bool may_be_empty, const StagedPath& staged, const ModelChoice& choose) {
+  TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty, staged, choose));
   if (const Status fits = check_sink_scopes(fleet); !fits) return with_context(fits.error(), path);
   // A site's sinks of visits outlast its last camera.
   const auto is_sensor = [&](const FleetTask& task) { return takes_signal(fleet.models[task.model]); };

@@ -14,8 +14,12 @@ namespace tideline::fleet {
 // Where a file is read while an edit of it is staged. Null: in its place.
 using StagedPath = std::function<std::string(const std::string& path)>;
 
+// May give a model other files, once its paths are resolved. Null: none gets any.
+using ModelChoice = std::function<void(FleetModel& model)>;
+
 // load_fleet() as it will be after the edit. The paths of its files are the staged ones, except for outputs and `cluster_file`.
-Result<Fleet> load_staged_fleet(const std::string& path, bool may_be_empty, const StagedPath& staged);
+Result<Fleet> load_staged_fleet(const std::string& path, bool may_be_empty, const StagedPath& staged,
+                                const ModelChoice& choose = nullptr);
 
 // For a file whose tasks are added and removed one by one, as the operator's are. It may have no tasks, and the fleet's sinks
 // need not fit any of them yet: see check_fleet_zones(). Paused tasks stay among the others.

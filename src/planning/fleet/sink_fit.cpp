@@ -21,7 +21,7 @@ bool may_share_class(const std::vector<std::string>& one, const std::vector<std:
 }  // namespace
 
 std::vector<std::string> configured_classes(const FleetModel& model) {
-  const auto configured = configure({.config = model.config});
+  const auto configured = configure({.model = model.file, .config = model.config});
   if (!configured) return {};
   std::vector<std::string> names = configured->output ? configured->output->labels : std::vector<std::string>();
   for (const ValueSection& value : configured->named_values) names.push_back(value.name);

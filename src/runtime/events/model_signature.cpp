@@ -65,6 +65,7 @@ Result<ModelSignature> read_signature(const nlohmann::json& json) {
     return damaged_signature("an exit has no outputs");
   if (signature.exits.size() + 1 != signature.endings.size()) return damaged_signature("its exits do not match its outputs");
   signature.exit = json.value("exit", "");
+  signature.hash = json.value("hash", "");
   signature.devices = json.value("devices", signature.devices);
   signature.is_probability = json.value("is_probability", signature.is_probability);
   if (signature.is_probability.size() != (signature.devices.empty() ? 0 : signature.endings.size()))
@@ -78,6 +79,7 @@ ModelSignature signature_of(const LoadedModel& loaded) {
   const Chain& chain = loaded.chain;
   ModelSignature signature;
   signature.model = chain.model_sha256.hex();
+  signature.hash = loaded.version.hash;
   signature.endings.push_back(outputs_of(chain));
   if (chain.exit) signature.exit = chain.exit->output;
   for (const GatedExit& exit : gated_exits(loaded)) {
@@ -123,6 +125,7 @@ nlohmann::json signature_json(const ModelSignature& signature) {
       outputs.push_back({{"name", output.name}, {"type", to_string(output.dtype)}});
   }
   if (!signature.exit.empty()) json["exit"] = signature.exit;
+  if (!signature.hash.empty()) json["hash"] = signature.hash;
   if (signature.input) json["input"] = write_input_section(*signature.input);
   if (signature.image_input > 0) json["image_input"] = signature.image_input;
   if (!signature.steps.empty()) json["steps"] = write_output_steps(signature.steps);

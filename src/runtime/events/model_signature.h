@@ -45,6 +45,7 @@ struct ModelSignature {
   std::vector<std::string> devices = {};
   std::vector<bool> is_probability = {};  // by ending
   std::string exit = {};                  // the name of ending 0, if the model stops at an exit
+  std::string hash = {};                  // ModelVersion::hash; empty in those that releases up to 1.3.0 have stored
   bool operator==(const ModelSignature&) const = default;
 };
 

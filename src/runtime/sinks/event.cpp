@@ -86,6 +86,7 @@ std::string event_json(const Event& event) {
   json["number"] = event.number;
   if (event.latency) json["latency_ms"] = event.latency->count();
   json["nodes"] = event.nodes;
+  if (!event.model_hash.empty()) json["model_hash"] = event.model_hash;
   add_origin(event.origin, json);
   for (const Event::Missing& missing : event.missing) json["missing"].push_back({{"node", missing.node}, {"why", missing.why}});
   if (event.visit) json["visit"] = visit_json(*event.visit);

@@ -33,6 +33,7 @@ struct Event {
   std::optional<Millis> latency = {};
   std::vector<std::string> nodes = {};  // in the order of the route
   ResultOrigin origin = {};
+  std::string model_hash = {};
   struct Missing {
     std::string node;
     std::string why;

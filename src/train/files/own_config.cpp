@@ -5,7 +5,6 @@
 #include <set>
 
 #include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 
 #include "core/base/first_release.h"
 #include "core/base/limits.h"
@@ -20,11 +19,13 @@ namespace {
 // Stands in the classes for a label without data that cannot be a class itself.
 std::string placeholder(std::size_t output) { return fmt::format("#{}", output); }
 
-Status read_settings(OwnConfig& own) {
+Status read_settings(const std::string& model, OwnConfig& own) {
   TIDELINE_TRY(const std::string text, read_file(own.file, limits::kYamlFileBytesMax));
   TIDELINE_TRY(own.yaml, parse_first_yaml(text, own.file));
-  TIDELINE_TRY(own.settings, parse_model_config(text, own.file));
-  TIDELINE_TRY(const Configured configured, configure({.config = own.file}));
+  TIDELINE_TRY(const Configured configured, configure({.model = model, .config = own.file}));
+  // The result lies elsewhere, without the files that state its settings.
+  TIDELINE_TRY(own.yaml, parse_first_yaml(configured.text, own.file));
+  TIDELINE_TRY(own.settings, parse_model_config(configured.text, own.file));
   if (configured.output) own.labels = configured.output->labels;
   return {};
 }
@@ -36,7 +37,7 @@ Result<OwnConfig> read_own_config(const std::string& model, const Note& note) {
   if (std::filesystem::path path(model); own.file.empty() && path.filename() == "trained.onnx")
     own.file = find_config(path.replace_filename("model.onnx").string()).file;
   if (own.file.empty()) return own;
-  const Status read = read_settings(own);
+  const Status read = read_settings(model, own);
   if (read) return own;
   if (value_at(own.yaml, "optimiser").present()) return OwnConfig();
   if (configures_noise(own.file)) return read.error();
@@ -83,29 +84,6 @@ YamlNode value_at(const YamlNode& map, std::string_view key) {
   if (!map.present()) return map;
   auto keys = map.map();
   return keys ? keys->optional(key) : YamlNode(nullptr, "");
-}
-
-std::string quoted_yaml(const std::string& text) {
-  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
-
-std::string flow_yaml(const YamlNode& node, const std::map<std::string, std::string>& replaced) {
-  const auto scalar = [](const std::string& text) {
-    const bool is_plain = !text.empty() && text != "-" && text != "null" &&
-                          text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789E_.+-") == std::string::npos;
-    return is_plain ? text : quoted_yaml(text);
-  };
-  if (!node.present()) return "null";
-  if (const auto text = node.text()) return scalar(replaced.contains(*text) ? replaced.at(*text) : *text);
-  std::vector<std::string> parts;
-  if (const auto list = node.list()) {
-    for (const YamlNode& item : *list) parts.push_back(flow_yaml(item, replaced));
-    return fmt::format("[{}]", fmt::join(parts, ", "));
-  }
-  const auto map = node.map();
-  if (!map) return "null";
-  for (const auto& [key, value] : map->entries()) parts.push_back(scalar(key) + ": " + flow_yaml(value, replaced));
-  return fmt::format("{{{}}}", fmt::join(parts, ", "));
 }
 
 }  // namespace tideline::train

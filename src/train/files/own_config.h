@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/base/yaml.h"
+#include "core/yaml_edit/yaml_edit.h"
 #include "models/model/model_config.h"
 
 namespace tideline::train {
@@ -32,8 +33,5 @@ std::vector<std::string> labels_of_classes(std::vector<std::string> classes, con
 
 // Absent unless `map` is one and has the key.
 YamlNode value_at(const YamlNode& map, std::string_view key);
-// On one line. Texts that are keys of `replaced` become its values.
-std::string flow_yaml(const YamlNode& node, const std::map<std::string, std::string>& replaced = {});
-std::string quoted_yaml(const std::string& text);
 
 }  // namespace tideline::train

@@ -96,7 +96,8 @@ void add_routes(const FleetParts& parts, const ManagedTask& managed, TaskView& v
                            .server = wanted.node_name(route.server),
                            .cut = cut_name(*profiles.of[own.model][route.server], route.blocks),
                            .rate_hz = managed.assigned.rate_share * rate_on(task, routes, route),
-                           .variant = route.variant});
+                           .variant = route.variant,
+                           .blocks = route.blocks});
     if (const auto path = path_of(fleet.cluster, own, route))
       view.routes.back().codec = crossing_of(fleet, profiles, own, *path, route.blocks).codec;
     const std::size_t before_last = route.server != route.gateway ? route.gateway : source;
@@ -289,6 +290,7 @@ TaskView make_view(const FleetParts& parts, const ManagedTask& task) {
                 .predicted = task.assigned.plan.predicted,
                 .bound = task.assigned.plan.bound,
                 .lacks_capacity = task.assigned.lacks_capacity};
+  view.model_hash = parts.wanted.model_of(task.task)->inputs.loaded->version.hash;
   add_counters(task, now, view);
   if (const auto& runner = task.run.runner) {
     view.gates = runner->gates();

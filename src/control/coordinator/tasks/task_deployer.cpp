@@ -234,7 +234,7 @@ void TaskDeployer::deploy(ManagedTask& task, const lifecycle::State& before) {
   const bool uploads_slowly = !attempt->place.is_local && uploads_.is_slow(task);
   const SourceTiming timing{
       .number = task.number, .periodic = facts.site.periodic, .in_flight_max = in_flight_max_of(facts.site, facts.profiles)};
-  const bool keeps_accounts = attempt->predecessor && attempt->predecessor->has_accounts_of(task.task, *inputs.loaded);
+  const bool keeps_accounts = attempt->predecessor && attempt->predecessor->has_accounts_of(task.task);
   // Requests finish sooner on the new nodes than behind the queue of a slow one, unless the model must cross a narrow link first.
   const DeployJob job{.attempt = attempt,
                       .setup = {.task = task.task,

@@ -27,6 +27,15 @@ constexpr std::chrono::seconds kUploadPatience{2};
 // Beyond the deadline. The request of a rehearsal meets cold engines, and has no share of the gateway.
 constexpr std::chrono::seconds kRehearsalGrace{10};
 
+// The task then skips the upload, and so keeps its reservation on the gateway until the new route works.
+bool is_rehearsed(const TaskRun& run, const TaskRunner::SourcePlan& way) {
+  const auto refusal = run.refusals.find(way.path.server);
+  return refusal != run.refusals.end() && refusal->second.has_passed &&
+         std::ranges::count(refusal->second.place.ways, way.plan, &TaskRunner::SourcePlan::plan) > 0;
+}
+
+}  // namespace
+
 Status push_segments(const FleetTask& task, const LoadedModel& loaded, const FittedVariants& fitted, const Place& place,
                      TaskUploads::Work work, Transport& transport, const CancelToken& cancel) {
   Cluster cluster = *place.cluster;
@@ -58,15 +67,6 @@ Status push_segments(const FleetTask& task, const LoadedModel& loaded, const Fit
   }
   return {};
 }
-
-// The task then skips the upload, and so keeps its reservation on the gateway until the new route works.
-bool is_rehearsed(const TaskRun& run, const TaskRunner::SourcePlan& way) {
-  const auto refusal = run.refusals.find(way.path.server);
-  return refusal != run.refusals.end() && refusal->second.has_passed &&
-         std::ranges::count(refusal->second.place.ways, way.plan, &TaskRunner::SourcePlan::plan) > 0;
-}
-
-}  // namespace
 
 bool TaskUploads::is_slow(const ManagedTask& task) const {
   if (!wanted_.setup().execution.fails_over) return false;

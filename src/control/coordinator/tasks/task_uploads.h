@@ -57,4 +57,8 @@ class TaskUploads {
   ThreadPool& endings_;
 };
 
+// The work of TaskUploads::send(), on the calling thread.
+Status push_segments(const FleetTask& task, const LoadedModel& loaded, const FittedVariants& fitted, const Place& place,
+                     TaskUploads::Work work, Transport& transport, const CancelToken& cancel);
+
 }  // namespace tideline::fleet
