@@ -54,12 +54,15 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   section.resize = static_cast<ResizeMode>(size / 3 % 3);
   section.width = 1 + size % 67;
   section.height = 1 + size % 41;
-  section.orientation = static_cast<Orientation>(size / 9 % 2);
+  section.orientation = static_cast<Orientation>(size / 9 % 3);
+  section.filter = static_cast<ResizeFilter>(size / 72 % 2);
   section.decode = static_cast<DecodeMode>(size / 36 % 2);
   if (size / 18 % 2 == 0)
     section.follow = FollowSize{static_cast<std::uint32_t>(1 + size % 67), static_cast<std::uint32_t>(1 + size % 5),
                                 static_cast<std::uint32_t>((1 + size % 5) * 30)};
   if (section.follow) section.follow->longest = std::max(section.follow->longest, section.follow->multiple * 70);
+  if (!section.follow && section.resize != ResizeMode::kLetterbox && size % 7 < 4)
+    section.crop = kCropShareMin * static_cast<double>(1 + size % 7);
   const TensorSpec spec{"", DType::kUint8, {static_cast<std::int64_t>(size)}};
   const auto pixels = run_input_step(InputStep::kDecode, section, {&spec, file});
   if (!pixels) return 0;
@@ -67,7 +70,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string head = camera::picture_head({reinterpret_cast<const char*>(data), size});
   const auto kept = image_info(std::as_bytes(std::span(head)));
   if (!head.empty() && (!kept || kept->width != info->width || kept->height != info->height)) std::abort();
-  const auto orientation = section.orientation == Orientation::kExif ? exif_orientation(file) : Result<int>(1);
+  const auto orientation = applied_orientation(section, file);
   if (!orientation || *orientation < 1 || *orientation > 8) std::abort();
   const bool turned = *orientation >= 5;
   const std::int64_t height = pixels->spec.shape[turned ? 1 : 0];

@@ -74,10 +74,11 @@ Result<InputSection::Size> stored_size(const AVFrame& frame) {
 }
 
 // `size`: as it is shown.
-Result<std::string> write_scaled(Converter& converter, const AVFrame& frame, InputSection::Size size, const Display& display) {
+Result<std::string> write_scaled(Converter& converter, const AVFrame& frame, InputSection::Size size, ResizeFilter filter,
+                                 const Display& display) {
   if (std::uint64_t{size.width} * size.height > kScaledPixelsMax) return unwritable();
   if (display.swaps_sides()) std::swap(size.width, size.height);
-  TIDELINE_TRY(const ImageView pixels, converter.convert(frame, size));
+  TIDELINE_TRY(const ImageView pixels, converter.convert(frame, size, filter));
   if (display.orientation == 1) return encode_stored_png(pixels);
   TIDELINE_TRY(const Image turned, shown(pixels, {.orientation = display.orientation}));
   return encode_stored_png(turned.view());
@@ -85,7 +86,7 @@ Result<std::string> write_scaled(Converter& converter, const AVFrame& frame, Inp
 
 }  // namespace
 
-Result<ImageView> Converter::convert(const AVFrame& frame, InputSection::Size size) {
+Result<ImageView> Converter::convert(const AVFrame& frame, InputSection::Size size, ResizeFilter filter) {
   const auto width = static_cast<int>(size.width), height = static_cast<int>(size.height);
   const auto format = static_cast<AVPixelFormat>(frame.format);
   // Cameras that do not say it: HD is BT.709, smaller is BT.601.
@@ -94,13 +95,16 @@ Result<ImageView> Converter::convert(const AVFrame& frame, InputSection::Size si
   const int range =
       frame.color_range == AVCOL_RANGE_JPEG || format == AV_PIX_FMT_YUVJ420P || format == AV_PIX_FMT_YUVJ422P ? 1 : 0;
   const bool is_scaled = width != frame.width || height != frame.height;
-  const std::array setup{frame.width, frame.height, frame.format, colours, range, width, height};
+  const int algorithm = filter == ResizeFilter::kBicubic ? SWS_BICUBIC : SWS_BILINEAR;
+  // B and C of the resize step's cubic spline. The other algorithms ignore them.
+  static constexpr std::array kSpline{0.0, 0.5};
+  const std::array setup{frame.width, frame.height, frame.format, colours, range, width, height, algorithm};
   if (std::exchange(setup_, setup) != setup || !context_) {
-    // FFmpeg's bilinear filter widens as it shrinks, like that of the resize step. Only its planar RGB output is vectorised at
+    // FFmpeg's filters widen as they shrink, like those of the resize step. Only its planar RGB output is vectorised at
     // full chroma resolution, and takes a fifth of the time.
     context_.reset(sws_getContext(frame.width, frame.height, format, width, height,
                                   is_scaled ? AV_PIX_FMT_GBRP : AV_PIX_FMT_RGB24,
-                                  is_scaled ? SWS_BILINEAR | SWS_FULL_CHR_H_INT : SWS_POINT, nullptr, nullptr, nullptr));
+                                  is_scaled ? algorithm | SWS_FULL_CHR_H_INT : SWS_POINT, nullptr, nullptr, kSpline.data()));
     if (!context_) return unwritable();
     sws_setColorspaceDetails(context_.get(), sws_getCoefficients(colours), range, sws_getCoefficients(SWS_CS_DEFAULT), 1, 0,
                              1 << 16, 1 << 16);
@@ -165,7 +169,8 @@ Result<Pictures> PictureWriter::write(const AVFrame& frame, const Display& displ
   Pictures pictures{.jpeg = {}, .is_whole = outputs.whole};
   scaled_.resize(outputs.scales.size());
   for (std::size_t i = 0; i < scaled_.size(); ++i) {
-    if (auto png = write_scaled(scaled_[i], frame, scaled_size(outputs.scales[i].section, full), display))
+    const InputSection& section = outputs.scales[i].section;
+    if (auto png = write_scaled(scaled_[i], frame, scaled_size(section, full), section.filter, display))
       pictures.scaled.push_back({outputs.scales[i].text, std::make_shared<const std::string>(std::move(*png))});
     else
       pictures.is_whole = true;

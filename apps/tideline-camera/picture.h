@@ -20,14 +20,14 @@ namespace tideline::camera {
 class Converter {
  public:
   // Valid until the next call.
-  Result<ImageView> convert(const AVFrame& frame, InputSection::Size size);
+  Result<ImageView> convert(const AVFrame& frame, InputSection::Size size, ResizeFilter filter = ResizeFilter::kBilinear);
 
  private:
   Result<ImageView> convert_planar(const AVFrame& frame, InputSection::Size size);
   Result<ImageView> convert_packed(const AVFrame& frame, InputSection::Size size);
   std::uint8_t* reserve(std::size_t bytes);
 
-  std::array<int, 7> setup_{};  // what context_ was made for
+  std::array<int, 8> setup_{};  // what context_ was made for
   Owned<SwsContext> context_;
   Buffer pixels_;
 };

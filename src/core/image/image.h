@@ -22,6 +22,7 @@ enum class Fit {
   kStretch,  // the whole image, its proportions changed
   kCrop,     // the largest rectangle of the wanted proportions around the centre
 };
+enum class ResizeFilter : std::uint8_t { kBilinear, kBicubic };
 
 // Rows from the top, pixels from the left, one byte per channel, no padding.
 struct ImageView {
@@ -72,5 +73,19 @@ Image orient_image(Image image, int orientation);
 // that nothing aliases (as Pillow's BILINEAR does). Cost: O(pixels read + pixels made x (1 + ratio)).
 // kInvalidArgument for an empty image or size, or one over limits::kImagePixelsMax.
 Result<Image> resize_image(const ImageView& image, std::uint32_t width, std::uint32_t height, Fit fit);
+
+// The part of an image that a resized one shows, in the pixels of the former.
+struct ResizeWindow {
+  double left = 0;
+  double top = 0;
+  double step_x = 1;  // the width of one new pixel
+  double step_y = 1;
+};
+// Around the centre. REQUIRES: no side is 0.
+ResizeWindow resize_window(const ImageView& image, std::uint32_t width, std::uint32_t height, Fit fit);
+// The same for any window, and with Pillow's BICUBIC too, which costs about twice as much. Pixels outside the window count where
+// the filter reaches them. REQUIRES: the window lies within the image.
+Result<Image> resize_image(const ImageView& image, std::uint32_t width, std::uint32_t height, const ResizeWindow& window,
+                           ResizeFilter filter);
 
 }  // namespace tideline

@@ -16,6 +16,13 @@ using EightLanes = std::uint32_t __attribute__((vector_size(32)));
 
 constexpr std::uint32_t kRounding = kWeightOne / 2;
 
+// Keys' cubic convolution with a = -0.5, or a triangle.
+double filter_weight(ResizeFilter filter, double distance) {
+  if (filter == ResizeFilter::kBilinear) return std::max(0.0, 1.0 - distance);
+  if (distance < 1) return (1.5 * distance - 2.5) * distance * distance + 1;
+  return distance < 2 ? -0.5 * (((distance - 5) * distance + 8) * distance - 4) : 0;
+}
+
 // Copies kRows rows so that words[x * kRows + r] holds pixel x of row r.
 template <std::size_t kChannels, std::size_t kRows>
 [[gnu::always_inline]] inline void transpose_strip(const std::uint8_t* __restrict strip, std::size_t width,
@@ -41,6 +48,7 @@ template <class Lanes, std::size_t kChannels>
 [[gnu::always_inline]] inline void resample_strips(const ImageView& image, const Axis& columns, std::uint8_t* __restrict out) {
   constexpr std::size_t kRows = sizeof(Lanes) / 4;
   const std::size_t out_row_bytes = columns.spans.size() * kChannels;
+  const bool overshoots = columns.overshoots;
   std::vector<std::uint32_t> words(image.width * kRows);
   for (std::size_t next = 0; next < image.height; next += kRows) {
     // The last strip overlaps the one before it.
@@ -58,6 +66,13 @@ template <class Lanes, std::size_t kChannels>
         const auto weight = static_cast<std::uint32_t>(weights[k]);
         for (std::uint32_t c = 0; c < kChannels; ++c) sums[c] += ((pixels >> (8 * c)) & 0xffU) * weight;
       }
+      // In two's complement, bit 31 marks a sum below 0, and bit 30 then one above 255.
+      static_assert(kWeightBits + 8 == 30);
+      if (overshoots)
+        for (Lanes& sum : sums) {
+          sum &= (sum >> 31U) - 1U;
+          sum |= 0U - (sum >> 30U);
+        }
       Lanes packed{};
       for (std::uint32_t c = 0; c < kChannels; ++c) packed |= ((sums[c] >> kWeightBits) & 0xffU) << (8 * c);
       std::uint32_t by_row[kRows];
@@ -88,6 +103,8 @@ template <class Lanes>
       const std::uint8_t* __restrict const row = image.pixels + row_bytes * (span.first + k - top);
       for (std::size_t i = 0; i < row_bytes; ++i) sums[i] += weight * row[i];
     }
+    if (rows.overshoots)
+      for (std::size_t i = 0; i < row_bytes; ++i) sums[i] = std::min(std::max(sums[i], 0), 255 * kWeightOne);
     for (std::size_t i = 0; i < row_bytes; ++i) out[i] = static_cast<std::uint8_t>(sums[i] >> kWeightBits);
     out += row_bytes;
   }
@@ -108,10 +125,12 @@ bool uses_avx2(Instructions instructions) { return instructions == Instructions:
 
 }  // namespace
 
-Axis make_axis(std::uint32_t old_size, std::uint32_t new_size, double from, double scale) {
+Axis make_axis(std::uint32_t old_size, std::uint32_t new_size, double from, double scale, ResizeFilter filter) {
   Axis axis;
+  axis.overshoots = filter == ResizeFilter::kBicubic;
   axis.spans.reserve(new_size);
-  const double half_width = std::max(scale, 1.0);
+  const double widening = std::max(scale, 1.0);
+  const double half_width = filter == ResizeFilter::kBicubic ? 2 * widening : widening;
   std::vector<double> raw;
   for (std::uint32_t i = 0; i < new_size; ++i) {
     const double centre = from + (i + 0.5) * scale;
@@ -120,7 +139,7 @@ Axis make_axis(std::uint32_t old_size, std::uint32_t new_size, double from, doub
     raw.clear();
     double sum = 0;
     for (std::int64_t k = first; k < end; ++k) {
-      raw.push_back(std::max(0.0, 1.0 - std::abs((static_cast<double>(k) + 0.5 - centre) / half_width)));
+      raw.push_back(filter_weight(filter, std::abs((static_cast<double>(k) + 0.5 - centre) / widening)));
       sum += raw.back();
     }
     Axis::Span span{static_cast<std::uint32_t>(first), static_cast<std::uint32_t>(raw.size()), axis.weights.size()};

@@ -10,11 +10,11 @@
 
 namespace tideline::image {
 
-// Weights are integers that sum to exactly kWeightOne, so a flat image stays flat. 255 * kWeightOne fits an int32 with room for
-// rounding.
+// Weights are integers that sum to exactly kWeightOne, so a flat image stays flat. The positive ones of a bicubic filter sum to
+// less than 1.5 times as much, which fits an int32 with room for rounding.
 inline constexpr int kWeightBits = 22;
 inline constexpr std::int32_t kWeightOne = 1 << kWeightBits;
-static_assert(255LL * kWeightOne + kWeightOne / 2 <= 0x7fffffffLL);
+static_assert(255LL * kWeightOne * 3 / 2 + kWeightOne / 2 <= 0x7fffffffLL);
 
 // For each output position along one axis, the input positions that it is a weighted sum of.
 struct Axis {
@@ -25,10 +25,12 @@ struct Axis {
   };
   std::vector<Span> spans;
   std::vector<std::int32_t> weights;
+  bool overshoots = false;  // some weights are negative, so a sum may leave the range of a byte
 };
 
-// Output position i covers the input around from + (i + 0.5) * scale with a triangle of half-width max(scale, 1).
-Axis make_axis(std::uint32_t old_size, std::uint32_t new_size, double from, double scale);
+// Output position i covers the input around from + (i + 0.5) * scale with the filter, widened by max(scale, 1).
+Axis make_axis(std::uint32_t old_size, std::uint32_t new_size, double from, double scale,
+               ResizeFilter filter = ResizeFilter::kBilinear);
 
 enum class Instructions { kBest, kBase };  // kBase lets a test compare the variants
 

@@ -20,7 +20,9 @@ constexpr std::array<std::string_view, 3> kEncodings{"jpeg", "png", "image"};
 constexpr std::array<std::string_view, 3> kResizes{"stretch", "crop", "letterbox"};
 constexpr std::array<std::string_view, 2> kAligns{"centre", "start"};
 constexpr std::array<DType, 3> kTypes{DType::kFloat32, DType::kFloat16, DType::kUint8};
-constexpr std::array<std::string_view, 2> kOrientations{"none", "exif"};
+constexpr std::array<std::string_view, 3> kOrientations{"none", "exif", "auto"};
+constexpr std::array<std::string_view, 2> kCropRoundings{"down", "even"};
+constexpr std::array<std::string_view, 2> kFilters{"bilinear", "bicubic"};
 constexpr std::array<std::string_view, 2> kDecodes{"full", "scaled"};
 constexpr std::array<std::string_view, 3> kChannels{"rgb", "bgr", "grey"};
 constexpr std::array<std::string_view, 2> kLayouts{"nchw", "nhwc"};
@@ -125,6 +127,11 @@ Result<std::string> find_problem(const InputSection& section) {
       return std::string("size.longest must be at least size.shortest and a multiple of size.multiple");
   } else if (side_is_wrong(section.width) || side_is_wrong(section.height))
     return fmt::format("size must be [width, height], each from 1 to {}", limits::kImageSideMax);
+  if (section.crop && !(*section.crop >= kCropShareMin && *section.crop <= 1))
+    return fmt::format("crop must be from {} to 1", kCropShareMin);
+  if (section.crop && (section.follow || section.resize == ResizeMode::kLetterbox))
+    return std::string("crop needs a size of [width, height], and `resize: crop` or `stretch`");
+  if (!section.crop && section.crop_rounding != CropRounding::kDown) return std::string("crop_rounding needs `crop`");
   for (std::uint32_t c = 0; c < section.channel_count(); ++c) {
     if (!std::isfinite(section.mean[c]) || std::abs(section.mean[c]) > 1e6f) return std::string("mean must lie within +-1e6");
     if (!std::isfinite(section.std[c]) || section.std[c] < 1e-6f || section.std[c] > 1e6f)
@@ -176,13 +183,18 @@ Result<InputSection> read_input_section(const YamlNode& node) {
   InputSection section;
   TIDELINE_TRY(section.tensor, map.optional("tensor").text_or(""));
   TIDELINE_TRY(section.encoding, read_word(map.optional("encoding"), kEncodings, ImageEncoding::kAny));
-  TIDELINE_TRY(section.orientation, read_word(map.optional("orientation"), kOrientations, Orientation::kAsStored));
+  TIDELINE_TRY(section.orientation, read_word(map.optional("orientation"), kOrientations, Orientation::kAuto));
   const YamlNode decode = map.optional("decode");
   TIDELINE_TRY(section.decode, read_word(decode, kDecodes, DecodeMode::kFull));
   if (section.decode == DecodeMode::kScaled && section.encoding == ImageEncoding::kPng)
     return decode.error("only a JPEG can be decoded at a smaller size, but `encoding` is png");
   const YamlNode size = map.required("size");
   TIDELINE_TRY(section.resize, read_word(map.optional("resize"), kResizes, ResizeMode::kStretch));
+  if (const YamlNode crop = map.optional("crop"); crop.present()) {
+    TIDELINE_TRY(section.crop, crop.number());
+  }
+  TIDELINE_TRY(section.crop_rounding, read_word(map.optional("crop_rounding"), kCropRoundings, CropRounding::kDown));
+  TIDELINE_TRY(section.filter, read_word(map.optional("filter"), kFilters, ResizeFilter::kBilinear));
   TIDELINE_TRY(section.channels, read_word(map.optional("channels"), kChannels, ChannelOrder::kRgb));
   const YamlNode mean = map.optional("mean"), std = map.optional("std");
   TIDELINE_CHECK_OK(read_per_channel(mean, section.channel_count(), section.mean));
@@ -225,7 +237,11 @@ std::string write_input_section(const InputSection& section) {
     json["pad"] = std::vector<int>(section.pad.begin(), section.pad.begin() + channels);
     json["align"] = kAligns[static_cast<std::size_t>(section.align)];
   }
-  if (section.orientation == Orientation::kExif) json["orientation"] = kOrientations[1];
+  if (section.orientation != Orientation::kAuto)
+    json["orientation"] = kOrientations[static_cast<std::size_t>(section.orientation)];
+  if (section.crop) json["crop"] = *section.crop;
+  if (section.crop_rounding == CropRounding::kEven) json["crop_rounding"] = kCropRoundings[1];
+  if (section.filter == ResizeFilter::kBicubic) json["filter"] = kFilters[1];
   if (section.decode == DecodeMode::kScaled) json["decode"] = kDecodes[1];
   if (section.follow && section.follow->is_line())
     json["size"] = {
@@ -236,6 +252,11 @@ std::string write_input_section(const InputSection& section) {
   if (section.batch > 1) json["batch"] = section.batch;
   if (section.dtype != DType::kFloat32) json["dtype"] = to_string(section.dtype);
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+std::string write_input_structure(InputSection section) {
+  if (section.orientation == Orientation::kAsStored) section.orientation = Orientation::kAuto;
+  return write_input_section(section);
 }
 
 namespace {
@@ -296,6 +317,11 @@ Result<InputSection> parse_input_section_json(std::string_view text) {
   TIDELINE_CHECK_OK(read_json_word(map, "layout", kLayouts, section.layout));
   if (map.has("orientation")) TIDELINE_CHECK_OK(read_json_word(map, "orientation", kOrientations, section.orientation));
   if (map.has("decode")) TIDELINE_CHECK_OK(read_json_word(map, "decode", kDecodes, section.decode));
+  if (map.has("crop")) {
+    TIDELINE_TRY(section.crop, map.number("crop"));
+  }
+  if (map.has("crop_rounding")) TIDELINE_CHECK_OK(read_json_word(map, "crop_rounding", kCropRoundings, section.crop_rounding));
+  if (map.has("filter")) TIDELINE_CHECK_OK(read_json_word(map, "filter", kFilters, section.filter));
   TIDELINE_CHECK_OK(read_json_size(map, json, section));
   TIDELINE_CHECK_OK(read_json_numbers(map, "mean", section.channel_count(), section.mean));
   TIDELINE_CHECK_OK(read_json_numbers(map, "std", section.channel_count(), section.std));

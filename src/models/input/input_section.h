@@ -6,11 +6,14 @@
 //   input:
 //     tensor: x                     # the model's input; may be left out when there is one
 //     encoding: jpeg                # jpeg | png | image (the default: either, told apart by its first bytes)
-//     orientation: none             # none | exif: turned as the EXIF data of a JPEG says
+//     orientation: auto             # auto: turned as EXIF data says | exif: and refused if that is damaged | none
 //     decode: full                  # full | scaled: a large JPEG is decoded at 1/2, 1/4 or 1/8 of its size
 //     size: [224, 224]              # width, height; or {shortest: 736, multiple: 32, longest: 1600}: as the picture has it;
 //                                   # or {height: 48, min_width: 320, max_width: 3200}: a line of text
 //     resize: stretch               # stretch | crop | letterbox
+//     crop: 0.875                   # of stretch and crop: the share of each side that is kept, around the centre
+//     crop_rounding: down           # of crop: down | even
+//     filter: bilinear              # bilinear | bicubic
 //     pad: [114, 114, 114]          # of letterbox
 //     align: centre                 # of letterbox: centre | start
 //     channels: rgb                 # rgb | bgr | grey
@@ -28,6 +31,7 @@
 
 #include "core/base/result.h"
 #include "core/base/yaml.h"
+#include "core/image/image.h"
 #include "core/tensor/tensor.h"
 
 namespace tideline {
@@ -35,10 +39,16 @@ namespace tideline {
 enum class ImageEncoding { kJpeg, kPng, kAny };
 enum class ResizeMode { kStretch, kCrop, kLetterbox };
 enum class Align { kCentre, kStart };
-enum class Orientation { kAsStored, kExif };
+// kAuto is not written, so the hashes of a section without the key do not depend on what the default does.
+enum class Orientation { kAsStored, kExif, kAuto };
+// Of a crop's margin that is no whole number of pixels: transformers rounds down, torchvision and timm to the even number.
+enum class CropRounding : std::uint8_t { kDown, kEven };
 enum class DecodeMode { kFull, kScaled };
 enum class ChannelOrder { kRgb, kBgr, kGrey };
 enum class ImageLayout { kNchw, kNhwc };
+
+// No maker keeps less. It bounds the enlargement.
+inline constexpr double kCropShareMin = 0.25;
 
 // Sizes that follow the picture: both sides scaled by the same number, so that the shorter one is `shortest` or the longer one
 // `longest`, whichever is smaller; then each to the nearest multiple, at least one of it and at most `longest`.
@@ -56,13 +66,17 @@ struct FollowSize {
 struct InputSection {
   std::string tensor;
   ImageEncoding encoding = ImageEncoding::kAny;
-  Orientation orientation = Orientation::kAsStored;
+  Orientation orientation = Orientation::kAuto;
   DecodeMode decode = DecodeMode::kFull;
   // What the model sees; 0 where it follows the picture.
   std::uint32_t width = 0;
   std::uint32_t height = 0;
   std::optional<FollowSize> follow;
   ResizeMode resize = ResizeMode::kStretch;
+  // The picture is resized to whole pixels of size / crop, and its centre is cut out at whole pixels.
+  std::optional<double> crop = {};
+  CropRounding crop_rounding = CropRounding::kDown;
+  ResizeFilter filter = ResizeFilter::kBilinear;
   ChannelOrder channels = ChannelOrder::kRgb;
   std::array<float, 3> mean{0, 0, 0};
   std::array<float, 3> std{1, 1, 1};
@@ -99,5 +113,7 @@ Result<InputSection> read_input_section(const YamlNode& node);
 // The same section as one JSON object, for the segment container, and back (hostile-safe).
 std::string write_input_section(const InputSection& section);
 Result<InputSection> parse_input_section_json(std::string_view json);
+// For Chain::structure_sha256: `orientation: none` counts as the default, so that profiles and plans hold for both.
+std::string write_input_structure(InputSection section);
 
 }  // namespace tideline

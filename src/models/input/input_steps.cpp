@@ -83,10 +83,7 @@ Result<Tensor> decode(const InputSection& section, const TensorView& in) {
                  fmt::format("the model's input section expects {}, the file is {}; set 'encoding: image' to take both",
                              to_string(section.encoding == ImageEncoding::kJpeg ? ImageFormat::kJpeg : ImageFormat::kPng),
                              to_string(format))};
-  int orientation = 1;
-  if (section.orientation == Orientation::kExif) {
-    TIDELINE_TRY(orientation, exif_orientation(in.bytes));
-  }
+  TIDELINE_TRY(const int orientation, applied_orientation(section, in.bytes));
   TIDELINE_TRY(const std::uint32_t reduction, reduction_max(section, in.bytes, orientation));
   TIDELINE_TRY(Image image, decode_image(in.bytes, pixel_order(section.channels), reduction));
   return tensor_of(orient_image(std::move(image), orientation));
@@ -113,7 +110,8 @@ Inner inner_of(const InputSection& section, InputSection::Size size, std::uint32
 // The whole picture in its own proportions, and padding around it or behind it.
 Result<Tensor> letterbox(const InputSection& section, InputSection::Size size, const ImageView& image) {
   const Inner place = inner_of(section, size, image.width, image.height);
-  TIDELINE_TRY(Image inner, resize_image(image, place.size.width, place.size.height, Fit::kStretch));
+  const ResizeWindow whole = resize_window(image, place.size.width, place.size.height, Fit::kStretch);
+  TIDELINE_TRY(Image inner, resize_image(image, place.size.width, place.size.height, whole, section.filter));
   if (place.size == size) return tensor_of(std::move(inner));
   const std::size_t channels = image.channels;
   std::vector<std::uint8_t> padding(size.width * channels);
@@ -134,12 +132,34 @@ Result<Tensor> letterbox(const InputSection& section, InputSection::Size size, c
   return tensor_of(std::move(made));
 }
 
+// Of a section with `crop`, in the whole pixels of torchvision's Resize and CenterCrop, and of transformers' processors. A shift
+// of one pixel already changes the best class of some photographs.
+ResizeWindow crop_window(const InputSection& section, double share, std::uint32_t width, std::uint32_t height) {
+  // A share such as 224 / 232 gives its 232 back.
+  constexpr double kRoundingError = 1e-6;
+  double across = std::floor(section.width / share + kRoundingError), down = std::floor(section.height / share + kRoundingError);
+  if (section.resize == ResizeMode::kCrop) {
+    if (across * height >= down * width)
+      down = std::floor(across * height / width);
+    else
+      across = std::floor(down * width / height);
+  }
+  const auto margin = [&](double excess) {
+    const double half = std::floor(excess / 2);
+    return section.crop_rounding == CropRounding::kEven && std::fmod(excess, 4) == 3 ? half + 1 : half;
+  };
+  const double step_x = width / across, step_y = height / down;
+  return {margin(across - section.width) * step_x, margin(down - section.height) * step_y, step_x, step_y};
+}
+
 Result<Tensor> resize(const InputSection& section, const TensorView& in) {
   TIDELINE_TRY(const ImageView image, pixels_of(InputStep::kResize, section, in));
   const InputSection::Size size = section.size_for(image.width, image.height);
   if (section.resize == ResizeMode::kLetterbox) return letterbox(section, size, image);
   const Fit fit = section.resize == ResizeMode::kCrop ? Fit::kCrop : Fit::kStretch;
-  TIDELINE_TRY(Image resized, resize_image(image, size.width, size.height, fit));
+  const ResizeWindow window = section.crop ? crop_window(section, *section.crop, image.width, image.height)
+                                           : resize_window(image, size.width, size.height, fit);
+  TIDELINE_TRY(Image resized, resize_image(image, size.width, size.height, window, section.filter));
   return tensor_of(std::move(resized));
 }
 
@@ -293,7 +313,19 @@ class BatchStep {
 
 }  // namespace
 
+Result<int> applied_orientation(const InputSection& section, std::span<const std::byte> file) {
+  if (section.orientation == Orientation::kAsStored) return 1;
+  Result<int> orientation = exif_orientation(file);
+  // Viewers show such a file as it is stored.
+  if (!orientation && section.orientation == Orientation::kAuto) return 1;
+  return orientation;
+}
+
 PictureFrame picture_frame(const InputSection& section, std::uint32_t width, std::uint32_t height) {
+  if (section.crop) {
+    const ResizeWindow window = crop_window(section, *section.crop, width, height);
+    return {1 / window.step_x, 1 / window.step_y, -window.left / window.step_x, -window.top / window.step_y};
+  }
   const InputSection::Size size = section.size_for(width, height);
   if (section.resize == ResizeMode::kLetterbox) {
     const Inner inner = inner_of(section, size, width, height);

@@ -57,6 +57,70 @@ void expect_refused(InputStep step, const InputSection& section, const Tensor& i
   EXPECT_EQ(out.error().code, code) << out.error().message;
 }
 
+Result<InputSection> section_of(const std::string& yaml) { return read_input_section(parse_yaml(yaml, "input").value()); }
+
+TEST(InputSteps, ExifAppliesUnlessItIsSwitchedOff) {
+  const Tensor stored = pixels(8, 16, 3);
+  const auto jpeg = encode_jpeg({16, 8, 3, reinterpret_cast<const std::uint8_t*>(stored.data.data())}, 90).value();
+  std::string file(reinterpret_cast<const char*>(jpeg.data()), jpeg.size());
+  file.insert(2, std::string("\xff\xe1\0\x22"
+                             "Exif\0\0MM\0\x2a\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0",
+                             36));
+  // 0: refused.
+  const auto height_with = [&](const std::string& keys) {
+    const InputSection section =
+        parse_input_section_json(write_input_section(section_of("{size: [4, 4]" + keys + "}").value())).value();
+    const auto decoded = run_input_step(InputStep::kDecode, section, view(file_tensor(file)));
+    return decoded ? decoded->spec.shape[0] : 0;
+  };
+  EXPECT_EQ(height_with(""), 16);
+  EXPECT_EQ(height_with(", orientation: exif"), 16);
+  EXPECT_EQ(height_with(", orientation: none"), 8);
+  file[12] = 'X';  // the byte order
+  EXPECT_EQ(height_with(""), 8);
+  EXPECT_EQ(height_with(", orientation: exif"), 0);
+}
+
+// The hashes in stored plans and profiles are made of this text.
+TEST(InputSteps, ASectionWithoutOptionalKeysKeepsItsText) {
+  const std::string text = R"({"channels":"rgb","encoding":"image","layout":"nchw","mean":[0.0,0.0,0.0],"resize":"stretch",)"
+                           R"("size":[4,4],"std":[1.0,1.0,1.0],"tensor":""})";
+  EXPECT_EQ(write_input_section(section_of("{size: [4, 4]}").value()), text);
+  EXPECT_EQ(write_input_structure(section_of("{size: [4, 4], orientation: none}").value()), text);
+}
+
+TEST(InputSteps, ACropIsCarriedInSegmentsOrRefused) {
+  const InputSection section =
+      section_of("{size: [4, 4], resize: crop, crop: 0.95, crop_rounding: even, filter: bicubic}").value();
+  EXPECT_EQ(parse_input_section_json(write_input_section(section)).value(), section);
+  for (const char* wrong :
+       {"{size: [4, 4], crop: 0}", "{size: [4, 4], crop: 87.5}", "{size: [4, 4], crop: 0.9, resize: letterbox}",
+        "{size: {shortest: 4, longest: 8}, crop: 0.9}", "{size: [4, 4], crop_rounding: even}", "{size: [4, 4], filter: lanczos}"})
+    EXPECT_FALSE(section_of(wrong)) << wrong;
+}
+
+// The expected bytes are those of Pillow's resize((14, 7), BICUBIC).crop(), for an image whose sharp edges overshoot.
+TEST(InputSteps, CropAndBicubicFilterAreThoseOfPillow) {
+  constexpr std::size_t kWidth = 19, kHeight = 9;
+  Tensor image = pixels(kHeight, kWidth, 1);
+  for (std::size_t i = 0; i < image.data.size(); ++i)
+    image.data.data()[i] = static_cast<std::byte>((i % kWidth / 4 + i / kWidth / 5) % 2 * 255);
+  InputSection section = section_of("{size: [4, 4], channels: grey, resize: crop, crop: 0.57, filter: bicubic}").value();
+  const auto resized = [&] {
+    const Tensor made = run_input_step(InputStep::kResize, section, view(image)).value();
+    std::vector<int> values;
+    for (const std::byte value : made.data.span()) values.push_back(std::to_integer<int>(value));
+    return values;
+  };
+  EXPECT_EQ(resized(), (std::vector{227, 0, 0, 39, 230, 0, 0, 36, 205, 28, 28, 58, 25, 255, 255, 219}));
+  section.crop_rounding = CropRounding::kEven;
+  EXPECT_EQ(resized(), (std::vector{230, 0, 0, 36, 205, 28, 28, 58, 25, 255, 255, 219, 28, 255, 255, 216}));
+  const PictureFrame frame = picture_frame(section, kWidth, kHeight);
+  EXPECT_NEAR(frame.scale_x, 14.0 / kWidth, 1e-9);
+  EXPECT_NEAR(frame.offset_x, -5, 1e-9);
+  EXPECT_NEAR(frame.offset_y, -2, 1e-9);
+}
+
 TEST(InputSteps, TurnAPhotographIntoTheModelsInput) {
   for (const ImageLayout layout : {ImageLayout::kNchw, ImageLayout::kNhwc}) {
     InputSection section = imagenet();

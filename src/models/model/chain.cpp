@@ -628,7 +628,7 @@ class Maker {
                                varies[index(id)] ? std::string(to_string(tensor.spec.dtype)) : describe(measured_spec(tensor))));
     };
     add_to(hash, "tideline structure 1");
-    add_to(hash, input_text());
+    add_to(hash, chain_.input ? write_input_structure(*chain_.input) : input_text());
     for (const TensorId id : graph_.inputs) add_tensor(id);
     for (const Block& block : chain_.blocks) {
       add_to(hash, fmt::format("block {}", block.ops.size()));

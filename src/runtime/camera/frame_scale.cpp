@@ -23,6 +23,8 @@ std::string scale_of(const InputSection& section) {
   scale.height = section.height;
   scale.follow = section.follow;
   scale.resize = section.resize;
+  scale.crop = section.crop;
+  scale.filter = section.filter;
   return write_input_section(scale);
 }
 

@@ -1,8 +1,8 @@
 // Scaled frames: a camera's video is scaled to a model's input in the decoder process, and is handed over as pixels in an
 // uncompressed PNG, which nodes of every release read. Pure; thread-safe.
 //
-// A scale is the text of an input section (models/input/input_section.h) of which only the size and the resize mode count. Models
-// with the same scale share scaled frames.
+// A scale is the text of an input section (models/input/input_section.h) of which only the size, the resize mode, the crop and
+// the filter count. Models with the same scale share scaled frames.
 #pragma once
 
 #include <cstddef>

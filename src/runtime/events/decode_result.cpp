@@ -257,7 +257,7 @@ std::vector<SeenPicture> seen_pictures_in(const ModelSignature& signature, std::
   std::vector<SeenPicture> pictures;
   for (const PackedPicture& one : files) {
     const auto info = image_info(one.bytes);
-    const auto orientation = section.orientation == Orientation::kExif ? exif_orientation(one.bytes) : Result<int>(1);
+    const auto orientation = applied_orientation(section, one.bytes);
     if (!info || !orientation) return {};
     const bool turned = *orientation >= 5;
     const std::uint32_t width = turned ? info->height : info->width;
