@@ -70,7 +70,7 @@ class Board(Workspace):
         self.environment = self.variables
         for name in "empty", "visitor":
             self.ffmpeg("-ss", getattr(options, name), "-i", options.scene, "-r", 5, "-frames:v", 10, "-q:v", 5, f"{name}%d.jpg")
-        self.tideline("init yolox.onnx --input visitor1.jpg")
+        self.tideline("init yolox.onnx --input visitor1.jpg --labels coco")
         self.tideline("profile yolox.onnx --config yolox.yaml --input visitor1.jpg --time 2s --codecs none --out profile.json")
         self.slowdown = max(1, MODEL_MS / json.loads((self.folder / "profile.json").read_text())["whole_ms"])
 

@@ -29,6 +29,7 @@ class Ntfy(Case):
         reader.environment["PATH"] += f":{THIRD_PARTY / 'ntfy/bin'}"
         for name in ("yolox_nano.onnx", "clip.mp4"):
             reader_files.WRITERS[name](reader.folder / name)
+        reader.run("tideline init yolox_nano.onnx --labels coco")
         self.url = reader.localise(f"http://{SERVER}")
 
     def get(self, url):

@@ -128,8 +128,7 @@ class Formats : public CommandLine {
   void init_profile_and_run(const Format& format) {
     std::filesystem::create_directory(path(format.name));
     const std::string at = path(format.name) + "/";
-    const std::string model =
-        write(format.name + (format.finds == Finds::kText ? "/ppocr.onnx" : "/model.onnx"), onnx_of(format));
+    const std::string model = write(format.name + "/model.onnx", onnx_of(format));
     if (!format.config.empty()) write(format.name + "/config.json", format.config);
     // One object: a list of one row has the shape of a classifier's output.
     const bool has_photo = format.takes != Takes::kArray;
@@ -172,9 +171,8 @@ TEST_F(Formats, EachGivesTheRightResultsInInitProfileRunAndFleet) {
     init_profile_and_run(format);
     // The nodes measure these two themselves, with the default codecs.
     const bool is_measured = format.name == "yolo26" || format.name == "tensorflow";
-    models += fmt::format("  - {{name: {0}, file: {0}/{1}.onnx, config: {0}/model.yaml, input: {2}{3}}}\n", format.name,
-                          format.finds == Finds::kText ? "ppocr" : "model", inputs_of(format),
-                          is_measured ? "" : fmt::format(", profiles: {}/profile.json", format.name));
+    models += fmt::format("  - {{name: {0}, file: {0}/model.onnx, config: {0}/model.yaml, input: {1}{2}}}\n", format.name,
+                          inputs_of(format), is_measured ? "" : fmt::format(", profiles: {}/profile.json", format.name));
     tasks += fmt::format("  - {{name: {0}, model: {0}, source: edge, rate: 2/s, deadline: 60s}}\n", format.name);
     finds[format.name] = format.finds;
   }

@@ -38,7 +38,7 @@ Result<fleet::FleetProfiles> load_with_profiles(Context& context, const FleetArg
   TIDELINE_TRY(const auto host, open_host(context, arguments.file));
   // A fleet without `cluster` is profiled without a node.
   TIDELINE_TRY(fleet, host->folder() ? host->load_fleet(context.interrupted) : fleet::load_fleet(arguments.file));
-  return load_fleet_to_plan(caller_of(context), fleet, arguments.plan.profile_seconds);
+  return load_fleet_to_plan(without_results(caller_of(context)), fleet, arguments.plan.profile_seconds);
 }
 
 Status write_fleet_instance(Context& context, const FleetArguments& arguments) {

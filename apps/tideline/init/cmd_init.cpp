@@ -37,6 +37,7 @@ struct InitArguments {
   std::string picture;
   std::string data;
   std::string aspect;
+  std::string labels;
   std::vector<std::string> shapes;
   bool force = false;
   int threads = 1;
@@ -164,7 +165,8 @@ Status run_init(const Context& context, InitArguments arguments) {
                                .shapes = given.shapes,
                                .threads = arguments.threads,
                                .aspect_ratio = aspect_ratio,
-                               .suggests_aspect_ratio = true};
+                               .suggests_aspect_ratio = true,
+                               .labels = arguments.labels};
   TIDELINE_TRY(Reading reading, read_a_model(arguments.model, options, context.interrupted));
   std::vector<WayTrial> trials;
   if (!arguments.data.empty()) {
@@ -172,6 +174,10 @@ Status run_init(const Context& context, InitArguments arguments) {
     if (is_prose(context)) print_trials(context, trials, reading.config.output->steps.back().kind != OutputKind::kTopk);
     settle_way(reading, trials, arguments.data);
   }
+  if (reading.guesses_normalisation)
+    reading.notes.emplace_back(
+        trials.empty() ? "`mean` and `std` are a guess: compare them with the training code, or measure them with --data"
+                       : "these images do not settle `mean` and `std`: add more, or compare with the training code");
   if (is_prose(context)) print_reading(context, reading);
   for (const std::string& note : reading.notes) print_note(context, printable(note, 400));
   TIDELINE_CHECK_OK(write_file_atomic(arguments.out, write_model_yaml(reading)));
@@ -237,6 +243,9 @@ void add_init_command(CLI::App& app, Context& context) {
                   "Labelled images, used to choose the best of the likely preprocessing variants: one subfolder per class, or "
                   "boxes in YOLO format")
       ->type_name("DIR");
+  command.add_option("--labels", arguments->labels, "Name the classes after the data set that the model was trained on")
+      ->check(CLI::IsMember({"coco", "voc", "imagenet"}))
+      ->type_name("SET");
   command.add_option("--shape", arguments->shapes, "Shape of a dynamic input: NAME=1,3,320,320 (repeatable)")
       ->type_name("NAME=DIMS")
       ->further(CLI::has_equals)

@@ -178,6 +178,13 @@ bool is_better(const WayTrial& one, const WayTrial& other) {
   return one.loss && other.loss && *one.loss < kLessLoss * *other.loss;
 }
 
+const WayTrial& best_way(const std::vector<WayTrial>& trials) {
+  const WayTrial* best = &trials.front();
+  for (const WayTrial& trial : trials)
+    if (is_better(trial, *best)) best = &trial;
+  return *best;
+}
+
 std::string seen_of(const WayTrial& trial) {
   return fmt::format("{:.0f} % correct{}", 100 * trial.accuracy(), trial.loss ? fmt::format(", loss {:.2f}", *trial.loss) : "");
 }
@@ -208,21 +215,27 @@ Result<std::vector<WayTrial>> try_ways(const Context& context, const std::string
   }
   std::vector<WayTrial> trials{{"as detected", *reading.config.input}};
   for (const OtherWay& way : reading.others) trials.push_back({way.name, way.input});
-  for (WayTrial& trial : trials)
-    TIDELINE_CHECK_OK(has_boxes ? try_boxes(context, model, reading, pictures, threads, trial)
-                                : try_classes(context, model, reading, folder, threads, trial));
+  const auto measure = [&](WayTrial& trial) {
+    return has_boxes ? try_boxes(context, model, reading, pictures, threads, trial)
+                     : try_classes(context, model, reading, folder, threads, trial);
+  };
+  for (WayTrial& trial : trials) TIDELINE_CHECK_OK(measure(trial));
+  if (reading.config.input->channels == ChannelOrder::kGrey) return trials;
+  // A wrong order of colours costs less than a wrong normalisation, so it is tried with the best one alone.
+  const OtherWay swapped = with_swapped_colours(best_way(trials).input);
+  trials.push_back({swapped.name, swapped.input});
+  TIDELINE_CHECK_OK(measure(trials.back()));
   return trials;
 }
 
 void settle_way(Reading& reading, const std::vector<WayTrial>& trials, const std::string& folder) {
-  const WayTrial* chosen = &trials.front();
-  for (const WayTrial& trial : trials)
-    if (is_better(trial, *chosen)) chosen = &trial;
+  const WayTrial* const chosen = &best_way(trials);
   const WayTrial* next = nullptr;
   for (const WayTrial& trial : trials)
     if (&trial != chosen && (next == nullptr || is_better(trial, *next))) next = &trial;
   const bool is_clear = chosen->right > 0 && (next == nullptr || is_better(*chosen, *next));
   reading.config.input = chosen->input;
+  if (is_clear) reading.guesses_normalisation = false;
   for (Remark& remark : reading.remarks) {
     if (remark.setting != "mean" && remark.setting != "channels") continue;
     remark.why = fmt::format("{} in {}{}", seen_of(*chosen), folder, next == nullptr ? "" : "; second best: " + seen_of(*next));

@@ -355,7 +355,7 @@ Error as_bad_input(Error error) {
 Status run_inspect(const Context& context, InspectArguments arguments) {
   if (arguments.extract.empty() != arguments.out.empty())
     return Error{ErrorCode::kInvalidArgument, "--extract FIRST:LAST and --out FILE go together"};
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), arguments.model));
+  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(without_results(caller_of(context)), arguments.model));
   // Scripts pass block numbers to --extract and --cuts, which count single-tensor cuts.
   const bool reads_once = arguments.model.model == "-" || arguments.model.config == "-";
   const std::vector<std::string> ends = arguments.extract.empty() ? std::vector<std::string>() : split(arguments.extract, ':');

@@ -165,7 +165,7 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
   std::optional<GroupInPlan> group;
   if (!has_profile) {
     TIDELINE_TRY(group, find_group(context, arguments, idle, options.cluster));
-    TIDELINE_TRY(found, FoundConfig::find(caller_of(context), arguments.model));
+    TIDELINE_TRY(found, FoundConfig::find(without_results(caller_of(context)), arguments.model));
   }
   std::optional<LoadedModel> loaded;
   if (choice.planner == "min-cut") {

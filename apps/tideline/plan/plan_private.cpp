@@ -134,7 +134,8 @@ Status plan_privately(const Context& context, const PrivateArguments& arguments,
     return Error{ErrorCode::kInvalidArgument, "--server, --dealer and -o csv need --cluster"};
   }
   model.needs_sample = false;
-  TIDELINE_TRY(const LoadedPrivateModel split, load_private_model(caller_of(context), std::move(model), spec.choice.cuts));
+  TIDELINE_TRY(const LoadedPrivateModel split,
+               load_private_model(without_results(caller_of(context)), std::move(model), spec.choice.cuts));
   if (prediction) {
     TIDELINE_TRY(prediction->times, predict_private(split.parts.device.circuit, prediction->roles));
     print_note(context, "times are this host's, multiplied by each node's `slowdown`, without the blocks that run in the clear");

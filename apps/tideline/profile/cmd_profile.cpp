@@ -400,7 +400,7 @@ Status profile(Context& context, ProfileArguments arguments) {
     TIDELINE_TRY(arguments.memory_bytes, parse_memory(arguments.memory));
   }
   if (!arguments.cluster.empty()) TIDELINE_CHECK_OK(use_config_beside(caller_of(context), arguments.model));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), arguments.model));
+  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(without_results(caller_of(context)), arguments.model));
   if (!arguments.cluster.empty()) return profile_on_nodes(context, arguments, time);
   if (context.credentials) CLI::refuse("--trust", "needs --cluster FILE");
   if (!arguments.nodes.empty()) CLI::refuse("--node", "needs --cluster FILE");

@@ -80,7 +80,7 @@ json tiling_json(const TileGrid& grid, const Tiling& tiling, const LoadedModel& 
 Status print_grids(const Context& context, const TilesArguments& arguments, const std::optional<TileGrid>& given) {
   ModelArguments model = arguments.run.inputs.model;
   TIDELINE_CHECK_OK(fetch_model(context, model.model));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller_of(context), model));
+  TIDELINE_TRY(const FoundConfig found, FoundConfig::find(without_results(caller_of(context)), model));
   TIDELINE_TRY(const LoadedModel loaded, load_model(model, StepBar(context).control()));
   note_made_up(context, loaded.made_up_inputs);
   TIDELINE_TRY(const auto last_block, last_tiled_block(arguments, loaded));

@@ -181,7 +181,8 @@ Status run_new_head(const Context& context, const NewHeadArguments& arguments, c
   }
   request.inputs = {given.model, given.config};
   TIDELINE_CHECK_OK(check_head_paths(request));
-  TIDELINE_TRY(const FoundConfig found, FoundConfig::for_pictures(caller_of(context), given, ""));
+  // The head learns on the normalisation that its own model.yaml then states.
+  TIDELINE_TRY(const FoundConfig found, FoundConfig::for_pictures(without_results(caller_of(context)), given, ""));
   TIDELINE_TRY(const Configured configured, configure(given));
   if (!configured.section)
     return Error{ErrorCode::kInvalidArgument,

@@ -135,8 +135,9 @@ Result<std::string> sample_frame(const Context& context, const watch::Site& site
 }
 
 Result<std::string> inferred_config(const Context& context, const watch::Site& site, const std::string& photo) {
-  auto reading = read_a_model(site.model, {.photo = photo, .shapes = {}}, context.interrupted);
+  auto reading = read_a_model(site.model, watch::reading_options(site.has_default_detector, photo), context.interrupted);
   if (!reading) return with_context(reading.error(), "the model needs a model.yaml (--config), and none could be generated");
+  TIDELINE_CHECK_OK(check_normalisation_is_known(*reading, site.model));
   if (site.has_default_detector)
     watch::set_default_thresholds(*reading);
   else

@@ -14,6 +14,12 @@ struct TaskCaller {
   Control control = {};
   std::function<void(const std::string&)> note = [](const std::string&) {};  // what was assumed or left out
   NodeAccess access = {};
+  bool needs_results = true;  // false: a guessed normalisation will do, because only times and sizes count
 };
+
+inline TaskCaller without_results(TaskCaller caller) {
+  caller.needs_results = false;
+  return caller;
+}
 
 }  // namespace tideline

@@ -88,6 +88,7 @@ Result<FoundConfig> FoundConfig::for_pictures(const TaskCaller& caller, ModelArg
   if (!reading && reading.error().reason == ErrorReason::kMissingFeature) return std::move(reading).error();
   if (!reading)
     return with_context(std::move(reading).error(), "image input needs a model.yaml (--config), and none could be generated");
+  if (caller.needs_results) TIDELINE_CHECK_OK(check_normalisation_is_known(*reading, arguments.model));
   TIDELINE_TRY(found.folder_, TempFolder::make("tideline-model"));
   arguments.config = found.folder_->path() + "/model.yaml";
   TIDELINE_CHECK_OK(write_file_atomic(arguments.config, write_model_yaml(*reading)));

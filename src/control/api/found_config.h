@@ -1,5 +1,5 @@
 // The model.yaml of a command that names none: NAME.yaml beside the model, or else one that is inferred as `tideline init` does.
-// Arrays go to the ONNX file as it is, and get none.
+// Arrays go to the ONNX file as it is, and get none. A caller that needs results is refused a guessed normalisation.
 //
 //   TIDELINE_TRY(const FoundConfig found, FoundConfig::find(caller, arguments.model));   // before the model is loaded
 #pragma once

@@ -92,6 +92,11 @@ Result<ChosenModel> choose_model(const std::string& word, const Control& control
 
 bool is_default_detector_name(const std::string& name) { return std::string_view(kDefaultDetector).starts_with(name + "@"); }
 
+ReadingOptions reading_options(bool is_default_detector, const std::string& photo) {
+  if (!is_default_detector) return {.photo = photo, .shapes = {}};
+  return {.photo = photo, .shapes = {}, .labels = "coco", .family = "yolox"};
+}
+
 void set_default_thresholds(Reading& reading) {
   if (!reading.config.output) return;
   for (OutputStep& step : reading.config.output->steps) {

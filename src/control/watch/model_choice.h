@@ -31,6 +31,8 @@ bool names_model(const std::string& word, bool is_last);
 Result<ChosenModel> choose_model(const std::string& word, const Control& control);
 // Of a ChosenModel::name.
 bool is_default_detector_name(const std::string& name);
+// The default detector is known by its hash: a YOLOX with the classes of COCO.
+ReadingOptions reading_options(bool is_default_detector, const std::string& photo);
 // The default detector runs unattended, so it reports only boxes of a higher score than `init` would choose.
 void set_default_thresholds(Reading& reading);
 // Whether this is the default detector with the RGB input that 1.0.0 configured. `config`: the path of its model.yaml.

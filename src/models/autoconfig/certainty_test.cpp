@@ -76,8 +76,11 @@ TEST_F(CertaintyTest, WhatIsNotUnderstoodIsNamed) {
     EXPECT_THAT(doubt(unknown, setting), testing::EndsWith("not understood: do_color_quantize"));
   EXPECT_THAT(doubt(with_processor(known + R"("do_rescale": "no")"), "mean"), HasSubstr("do_rescale"));
   EXPECT_THAT(doubt(with_processor(known + R"("rescale_factor": 0)"), "mean"), HasSubstr("rescale_factor"));
-  EXPECT_THAT(doubt(with_processor(known + R"("crop_pct": 0.875)"), "resize"), HasSubstr("87.5 %"));
-  EXPECT_THAT(doubt(with_processor(known + R"("resample": 3)"), "resize"), HasSubstr("resample"));
+  EXPECT_THAT(doubt(with_processor(known + R"("crop_pct": 1.15)"), "resize"), HasSubstr("115 %"));
+  EXPECT_FALSE(unknown.guesses_normalisation);
+  EXPECT_TRUE(with_processor(known + R"("do_rescale": "no")").guesses_normalisation);
+  EXPECT_TRUE(with_processor(R"("size": 64)").guesses_normalisation);
+  EXPECT_THAT(doubt(with_processor(known + R"("resample": 1)"), "resize"), HasSubstr("resample"));
   EXPECT_THAT(doubt(with_processor(R"("size": 64)"), "mean"), HasSubstr("names no mean"));
   EXPECT_THAT(with_processor(R"("size": )").notes, Contains(HasSubstr("preprocessor_config.json is not used")));
 }
@@ -92,10 +95,10 @@ TEST_F(CertaintyTest, ResizingIsSureOnlyOfKnownProcessors) {
   for (const Row& row : std::vector<Row>{
            {"ViTImageProcessorFast", R"("size": 64)", ResizeMode::kStretch, "sure"},
            {"CLIPImageProcessor", cropping, ResizeMode::kCrop, "sure"},
-           {"CLIPImageProcessor", R"("size": 64, "crop_size": 64)", ResizeMode::kCrop, "resample"},
+           {"CLIPImageProcessor", R"("size": 64, "crop_size": 64)", ResizeMode::kCrop, "sure"},
            {"DeiTFeatureExtractor", R"("size": 64, "crop_size": 64, "resample": 2)", ResizeMode::kStretch, "sure"},
            {"MobileNetV2ImageProcessor", R"("size": 64)", ResizeMode::kCrop, "crop_size"},
-           {"ConvNextFeatureExtractor", R"("size": 64)", ResizeMode::kCrop, "87.5 %"},
+           {"ConvNextFeatureExtractor", R"("size": 64)", ResizeMode::kCrop, "sure"},
            {"ConvNextFeatureExtractor", R"("size": 64, "crop_pct": 1)", ResizeMode::kCrop, "sure"},
            {"ViTImageProcessor", cropping, ResizeMode::kCrop, "does not use"},
            {"PoolFormerImageProcessor", cropping + R"(, "crop_pct": 0.9)", ResizeMode::kCrop, "image_processor_type"},
@@ -106,7 +109,7 @@ TEST_F(CertaintyTest, ResizingIsSureOnlyOfKnownProcessors) {
   }
   EXPECT_THAT(doubt(with_processor(cropping), "resize"), HasSubstr("names no processor"));
   write("config.json", R"({"model_type": "resnet"})");
-  EXPECT_THAT(doubt(with_processor(R"("size": 64)"), "resize"), HasSubstr("87.5 %"));
+  EXPECT_EQ(with_processor(R"("size": 64)").config.input->crop, 0.875);
 }
 
 TEST_F(CertaintyTest, RtDetrIsNotKnownByItsFileName) {
@@ -162,6 +165,7 @@ TEST_F(CertaintyTest, LeadingArithmeticIsSureOnlyAsAKnownNormalisation) {
     EXPECT_FLOAT_EQ(reading.config.input->mean[0], row.mean);
     EXPECT_FLOAT_EQ(reading.config.input->std[0], row.std);
     EXPECT_EQ(doubt(reading, "mean") == "sure", row.is_sure);
+    EXPECT_EQ(reading.guesses_normalisation, !row.is_sure);
   }
 }
 

@@ -122,6 +122,27 @@ void read_rfdetr_metadata(Clues& clues) {
   clues.labels_from = clues.hub.preparation->file;
 }
 
+void find_words(const Graph& graph, Clues& clues) {
+  clues.words = fmt::format("{} {} {}", clues.facts.module, clues.hub.type, clues.metadata("description"));
+  if (clues.facts.producer == "tf2onnx" || clues.facts.producer == "keras")
+    for (std::size_t i = 0; i < std::min(kOpsRead, graph.ops.size()); ++i) clues.words += " " + graph.ops[i].name;
+  const auto has_name = [&](std::string_view part) {
+    return std::ranges::any_of(graph.ops, [&](const Op& op) { return op.name.find(part) != std::string::npos; }) ||
+           std::ranges::any_of(graph.tensors,
+                               [&](const GraphTensor& each) { return each.spec.name.find(part) != std::string::npos; });
+  };
+  // The backbone decides the normalisation of DEIMv2.
+  if (has_name("dinov3")) clues.words += " dinov3";
+  if (has_name("head.obj_preds.") || has_name("/head/obj_preds.")) clues.words += " yolox";
+  // Paddle2ONNX names the ops. PP-OCR's detector and its classifier of a line's direction take images of any size.
+  if (clues.picture && clues.width == 0 && clues.outputs.size() == 1 && has_name("p2o.")) {
+    const DeclaredOutput& output = clues.outputs.front();
+    if (output.maker == "Sigmoid" && output.spec.shape.size() == 4) clues.words += " ppocr";
+    if (output.maker == "Softmax" && output.spec.shape.size() == 2 && output.spec.shape[1] == 2) clues.words += " ppocr cls";
+  }
+  clues.words = lower_case(clues.words);
+}
+
 void compare_sizes(const Graph& graph, Clues& clues) {
   const auto& hub = clues.hub.preparation;
   if (!hub || !clues.picture) return;
@@ -214,13 +235,7 @@ Clues gather_clues(const Model& model, const std::string& path, HubFiles hub) {
     if (take_picture(graph.tensor(id).spec, clues.facts.producer, clues)) break;
   find_further_inputs(graph, clues);
   if (clues.picture) clues.arithmetic = input_arithmetic(model, clues.picture->name);
-  clues.words = fmt::format("{} {} {} {}", clues.file, clues.facts.module, clues.hub.type, clues.metadata("description"));
-  if (clues.facts.producer == "tf2onnx" || clues.facts.producer == "keras")
-    for (std::size_t i = 0; i < std::min(kOpsRead, graph.ops.size()); ++i) clues.words += " " + graph.ops[i].name;
-  // The backbone decides the normalisation of DEIMv2.
-  if (std::ranges::any_of(graph.ops, [](const Op& op) { return op.name.find("dinov3") != std::string::npos; }))
-    clues.words += " dinov3";
-  clues.words = lower_case(clues.words);
+  find_words(graph, clues);
   find_labels(clues);
   compare_sizes(graph, clues);
   return clues;

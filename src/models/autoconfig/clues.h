@@ -28,9 +28,8 @@ struct DeclaredOutput {
 };
 
 struct Clues {
-  std::string file;  // without its folder
-  std::string
-      words;  // in small letters, where families of models are looked for: the file's name, and what others call the model
+  std::string file;   // without its folder; only for messages
+  std::string words;  // in small letters, where families of models are looked for: what the contents of its files call the model
   FileFacts facts;
   HubFiles hub;           // empty where the files are another model's
   std::string hub_doubt;  // in what they contradict the model, where they are used nevertheless

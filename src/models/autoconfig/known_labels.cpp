@@ -31,27 +31,16 @@ std::vector<std::string> coco(bool with_unused) {
   return labels;
 }
 
-std::vector<std::string> behind_nothing(std::vector<std::string> labels) {
-  labels.insert(labels.begin(), "nothing");
-  return labels;
-}
-
 }  // namespace
 
-KnownLabels detector_labels(std::int64_t classes) {
-  switch (classes) {
-    case 80: return {"COCO", coco(false)};
-    case 90: return {"COCO", coco(true)};
-    case 91: return {"COCO", behind_nothing(coco(true))};
-    case 20: return {"Pascal VOC", split(kVocNames, ';')};
-    default: return {};
-  }
-}
-
-KnownLabels classifier_labels(std::int64_t classes) {
-  if (classes == 1000) return {"ImageNet", split(kImagenetNames, ';')};
-  if (classes == 1001) return {"ImageNet", behind_nothing(split(kImagenetNames, ';'))};
-  return {};
+std::vector<std::string> known_labels(std::string_view set, std::int64_t classes) {
+  std::vector<std::string> labels;
+  if (set == "coco") labels = coco(classes >= 90);
+  if (set == "voc") labels = split(kVocNames, ';');
+  if (set == "imagenet") labels = split(kImagenetNames, ';');
+  if (!labels.empty() && std::ssize(labels) + 1 == classes) labels.insert(labels.begin(), "nothing");
+  if (std::ssize(labels) != classes) labels.clear();
+  return labels;
 }
 
 }  // namespace tideline

@@ -1,4 +1,4 @@
-// Names of the classes of well-known data sets, for models that were trained on them and do not say so. Pure; thread-safe.
+// Names of the classes of well-known data sets, for users who say that a model was trained on one. Pure; thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -8,13 +8,8 @@
 
 namespace tideline {
 
-struct KnownLabels {
-  std::string_view set;  // "COCO"; empty: no known data set has so many classes
-  std::vector<std::string> labels;
-};
-// Of a detector: the 80 classes of COCO, its 90 numbers (91 with one for nothing), the 20 of Pascal VOC.
-KnownLabels detector_labels(std::int64_t classes);
-// Of a classifier: the 1000 of ImageNet, or 1001 with one for nothing in front.
-KnownLabels classifier_labels(std::int64_t classes);
+// `set`: coco (80 classes, or its 90 numbers), voc (20) or imagenet (1000). With one class more, the first one is "nothing".
+// Empty where the set has no list of this length.
+std::vector<std::string> known_labels(std::string_view set, std::int64_t classes);
 
 }  // namespace tideline

@@ -238,6 +238,9 @@ class YamlPage {
     if (input.orientation == Orientation::kExif) text_ += "  orientation: exif\n";
     add("size", setting_text(reading_, "size"));
     add("resize", setting_text(reading_, "resize"));
+    if (input.crop) text_ += fmt::format("  crop: {}\n", *input.crop);
+    if (input.crop_rounding == CropRounding::kEven) text_ += "  crop_rounding: even\n";
+    if (input.filter == ResizeFilter::kBicubic) text_ += "  filter: bicubic\n";
     if (input.resize == ResizeMode::kLetterbox) {
       text_ += fmt::format("  pad: {}\n", per_channel(input.pad, input.channel_count()));
       if (input.align == Align::kStart) text_ += "  align: start\n";
@@ -315,8 +318,11 @@ std::string summary(const Reading& reading) {
   if (!reading.config.input) return reading.what;
   const InputSection& input = *reading.config.input;
   constexpr std::array<std::string_view, 3> kFits{"stretched", "centre crop", "letterbox"}, kOrders{"rgb", "bgr", "grey"};
+  const bool lacks_names = reading.config.output && !reading.config.output->steps.empty() &&
+                           reading.config.output->labels.empty() &&
+                           reading.config.output->steps.front().kind != OutputKind::kTextBoxes;
   return fmt::format(
-      "{}; images {}, {}, {}", reading.what,
+      "{}{}; images {}, {}, {}", reading.what, lacks_names ? " without names (`tideline init --labels` adds them)" : "",
       input.follow ? std::string("in their own aspect ratio") : fmt::format("of {} x {} pixels", input.width, input.height),
       kFits.at(static_cast<std::size_t>(input.resize)), kOrders.at(static_cast<std::size_t>(input.channels)));
 }

@@ -8,7 +8,6 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
-#include "models/autoconfig/known_labels.h"
 #include "models/autoconfig/signatures.h"
 #include "models/output/floats.h"
 
@@ -168,8 +167,8 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
   if (!is_named && !clues.picture && std::ranges::any_of(output.values, [](float value) { return value > kLogitMax; }))
     return raw_outputs(kNumericModel, "the numbers are too large for logits: name them under `values`");
   OutputGuess made{.what = fmt::format("a classifier of {}", counted(classes)), .classes = classes};
-  // Logits do not show whether one class excludes the others; those of ImageNet do.
-  made.is_sure = are_scores ? adds_up || is_activated : is_declared || !classifier_labels(classes).labels.empty();
+  // Logits do not show whether one class excludes the others.
+  made.is_sure = are_scores ? adds_up || is_activated : is_declared;
   if (!are_scores && clues.hub.is_multi_label) {
     made.section.steps.push_back(step_of(OutputKind::kSigmoid));
   } else if (!are_scores) {
@@ -333,6 +332,13 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
   if (std::count_if(numbers.begin(), numbers.end(), is_map) == 1)
     for (const Numbers& output : numbers)
       if (is_map(output)) return map_of(output, numbers, clues, height);
+  if (boxes.classes_despite_labels > 0 && clues.has_own_labels)
+    return Error{
+        ErrorCode::kUnsupported,
+        fmt::format("{} outputs boxes of {} ({}), but {} has {} names: export it again with the names of its classes, or "
+                    "describe it by hand (docs/reference/detectors.md#other-layouts)",
+                    printable(clues.file), counted(boxes.classes_despite_labels), shapes_of(numbers), clues.labels_from,
+                    clues.labels.size())};
   // Its preprocessing depends on the task.
   if (clues.is_ultralytics() && clues.metadata("task") != "semantic" && clues.metadata("task") != "depth")
     return not_read(clues, fmt::format("{}, which matches no known format of boxes or classes", shapes_of(numbers)));

@@ -26,7 +26,13 @@ struct Values {
   ChannelOrder order = ChannelOrder::kRgb;
   Certainty certainty = Certainty::kGuessed;
   std::string why;
+  bool is_determined = false;  // though not sure: a file states it, or all published models of a recognised family take it
 };
+
+Values of_family(Values values) {
+  values.is_determined = true;
+  return values;
+}
 
 bool says_any(const Clues& clues, std::initializer_list<std::string_view> words) {
   return std::any_of(words.begin(), words.end(), [&](std::string_view word) { return clues.says(word); });
@@ -109,11 +115,12 @@ Values usual_values(const Clues& clues, const OutputGuess* output) {
   const Family family = output != nullptr ? output->family : Family::kOther;
   const bool finds_boxes = output != nullptr && output->finds_boxes;
   if (clues.is_yolov5() && output != nullptr && !finds_boxes)
-    return {.mean = kImagenetMean, .std = kImagenetStd, .why = "YOLOv5's classifiers take ImageNet's mean and deviation"};
+    return of_family(
+        {.mean = kImagenetMean, .std = kImagenetStd, .why = "YOLOv5's classifiers take ImageNet's mean and deviation"});
   if (clues.is_ultralytics() && family != Family::kYolox)
     return {.certainty = Certainty::kSure, .why = "Ultralytics' models take values from 0 to 1"};
   if (family == Family::kYolox)
-    return {.std = kOfBytes, .order = ChannelOrder::kBgr, .why = "YOLOX takes bytes from 0 to 255 in the order bgr"};
+    return of_family({.std = kOfBytes, .order = ChannelOrder::kBgr, .why = "YOLOX takes bytes from 0 to 255 in the order bgr"});
   if (family == Family::kPaddleDetection || (finds_boxes && clues.takes("scale_factor"))) {
     if (says_any(clues, {"plus", "ppyoloe+", "rtdetr", "rt_detr", "rt-detr"}))
       return {.why = "PP-YOLOE+ and RT-DETR take values from 0 to 1; compare NormalizeImage in infer_cfg.yml"};
@@ -123,16 +130,19 @@ Values usual_values(const Clues& clues, const OutputGuess* output) {
         .why = "most of PaddleDetection's models take ImageNet's mean and deviation; compare NormalizeImage in infer_cfg.yml"};
   }
   if (finds_boxes && clues.says("dinov3"))
-    return {.mean = kImagenetMean, .std = kImagenetStd, .why = "a DINOv3 backbone takes ImageNet's mean and deviation"};
+    return of_family(
+        {.mean = kImagenetMean, .std = kImagenetStd, .why = "a DINOv3 backbone takes ImageNet's mean and deviation"});
   if (family == Family::kRtDetr)
-    return {.why = "RT-DETR, D-FINE and DEIM take values from 0 to 1, unless their backbone is DINOv3"};
-  if (family == Family::kUltraFace) return {.mean = kHalf, .std = kHalf, .why = "UltraFace takes values from -1 to 1"};
+    return of_family({.why = "RT-DETR, D-FINE and DEIM take values from 0 to 1, unless their backbone is DINOv3"});
+  if (family == Family::kTorchvision) return of_family({.why = "torchvision's detectors take values from 0 to 1"});
+  if (family == Family::kUltraFace) return of_family({.mean = kHalf, .std = kHalf, .why = "UltraFace takes values from -1 to 1"});
   if (family == Family::kPaddle || says_any(clues, {"ppocr", "pp-ocr", "paddle"})) {
     const bool is_half = output != nullptr && !output->finds_boxes;
     return {.mean = is_half ? kHalf : kImagenetMean,
             .std = is_half ? kHalf : kImagenetStd,
             .order = ChannelOrder::kBgr,
-            .why = "PaddleOCR preprocesses images this way"};
+            .why = "PaddleOCR preprocesses images this way",
+            .is_determined = family == Family::kPaddle};
   }
   if (family == Family::kSsd)
     return {.mean = kCaffeMean,
@@ -141,9 +151,9 @@ Values usual_values(const Clues& clues, const OutputGuess* output) {
             .why = "the published SSD takes bytes minus their mean, in the order bgr"};
   if (clues.channels == 1 && !finds_boxes) return {.why = "most networks for greyscale images take values from 0 to 1"};
   if (clues.layout == ImageLayout::kNhwc) return of_keras(clues);
-  if (family == Family::kUltralytics) return {.why = "detectors of the YOLO family take values from 0 to 1"};
+  if (family == Family::kUltralytics) return of_family({.why = "detectors of the YOLO family take values from 0 to 1"});
   if (says_any(clues, {"vision_transformer", "vit_", "vit-", "mlp_mixer", "mixer_", "inception", "xception", "nasnet", "beit"}))
-    return {.mean = kHalf, .std = kHalf, .why = "networks of this name are mostly trained on values from -1 to 1"};
+    return {.mean = kHalf, .std = kHalf, .why = "networks of this architecture are mostly trained on values from -1 to 1"};
   if (finds_boxes && says_any(clues, {"rtdetr", "rt_detr", "rt-detr", "d_fine", "d-fine", "dfine"}))
     return {.why = "RT-DETR and D-FINE take values from 0 to 1"};
   if (finds_boxes && family != Family::kDetr) return {.why = "most detectors take values from 0 to 1"};
@@ -157,6 +167,7 @@ Values own_values(const Clues& clues, const OutputGuess* output) {
   if (!clues.arithmetic) return usual_values(clues, output);
   if (auto values = behind_arithmetic(*clues.arithmetic)) return std::move(*values);
   Values values = usual_values(clues, output);
+  values.is_determined = values.is_determined || values.certainty == Certainty::kSure;
   values.certainty = Certainty::kGuessed;
   values.why += fmt::format("; {}", kUnknownArithmetic);
   return values;
@@ -188,7 +199,16 @@ Values values_of(const Clues& clues, const OutputGuess* output) {
     return own;
   }
   auto [certainty, why] = found_in_hub(clues, std::string(clues.arithmetic ? kUnknownArithmetic : ""));
-  return {.mean = hub->mean, .std = hub->std, .order = hub->order, .certainty = certainty, .why = std::move(why)};
+  const bool misses_values = std::ranges::any_of(hub->unread, [](const std::string& key) {
+    return std::ranges::any_of(std::array{"scale", "normali", "mean", "std"},
+                               [&](const char* part) { return key.find(part) != std::string::npos; });
+  });
+  return {.mean = hub->mean,
+          .std = hub->std,
+          .order = hub->order,
+          .certainty = certainty,
+          .why = std::move(why),
+          .is_determined = clues.hub_doubt.empty() && !misses_values};
 }
 
 struct ResizeGuess {
@@ -276,30 +296,21 @@ std::string_view name_of(ChannelOrder order) {
 }
 ChannelOrder swapped(ChannelOrder order) { return order == ChannelOrder::kBgr ? ChannelOrder::kRgb : ChannelOrder::kBgr; }
 
-// The colours change places, and with them what belongs to each.
-InputSection with_swapped_colours(InputSection input) {
-  input.channels = swapped(input.channels);
-  std::swap(input.mean[0], input.mean[2]);
-  std::swap(input.std[0], input.std[2]);
-  return input;
-}
-
-std::vector<OtherWay> other_ways(const InputSection& input, bool is_sure) {
+std::vector<OtherWay> other_normalisations(const InputSection& input) {
   std::vector<OtherWay> ways;
-  const auto add = [&](std::string name, const std::array<float, 3>& mean, const std::array<float, 3>& std) {
+  const auto add = [&](std::string name, const Values& values) {
     OtherWay way{std::move(name), input};
-    way.input.mean = mean;
-    way.input.std = std;
-    if (way.input != input) ways.push_back(std::move(way));
+    const bool is_grey = input.channels == ChannelOrder::kGrey;
+    if (!is_grey) way.input.channels = values.order;
+    way.input.mean = is_grey ? std::array{values.mean[1], 0.0F, 0.0F} : values.mean;
+    way.input.std = is_grey ? std::array{values.std[1], 1.0F, 1.0F} : values.std;
+    if (way.input.mean != input.mean || way.input.std != input.std) ways.push_back(std::move(way));
   };
-  if (input.dtype != DType::kUint8 && !is_sure) {
-    add("ImageNet's mean and deviation", kImagenetMean, kImagenetStd);
-    add("values from -1 to 1", kHalf, kHalf);
-    add("values from 0 to 1", {0, 0, 0}, {1, 1, 1});
-  }
-  if (ways.size() > 2) ways.resize(2);
-  if (input.channels != ChannelOrder::kGrey)
-    ways.push_back({fmt::format("colours in the order {}", name_of(swapped(input.channels))), with_swapped_colours(input)});
+  add("ImageNet's mean and deviation", {.mean = kImagenetMean, .std = kImagenetStd, .order = input.channels});
+  add("values from -1 to 1", {.mean = kHalf, .std = kHalf, .order = input.channels});
+  add("values from 0 to 1", {.order = input.channels});
+  add("bytes from 0 to 255", {.std = kOfBytes, .order = input.channels});
+  add("bytes minus their mean, bgr", {.mean = kCaffeMean, .std = kOfBytes, .order = ChannelOrder::kBgr});
   return ways;
 }
 
@@ -324,6 +335,11 @@ Preparation guess_preparation(const Clues& clues, std::uint32_t width, std::uint
   const ResizeGuess fit = fit_of(clues, output);
   input.resize = fit.mode;
   input.align = fit.align;
+  if (const auto& hub = clues.hub.preparation) {
+    input.crop = hub->crop;
+    input.crop_rounding = hub->crop_rounding;
+    input.filter = hub->filter;
+  }
   remark("resize", fit.certainty, fit.why, "if boxes come out too wide or too narrow, try another mode");
   Values values = values_of(clues, output);
   input.channels = clues.channels == 1 ? ChannelOrder::kGrey : values.order;
@@ -349,8 +365,17 @@ Preparation guess_preparation(const Clues& clues, std::uint32_t width, std::uint
          "try the other one");
   if (clues.picture->shape.front() > 1 && clues.picture->shape.front() <= limits::kInputBatchMax)
     input.batch = static_cast<std::uint32_t>(clues.picture->shape.front());
-  made.others = other_ways(input, values.certainty == Certainty::kSure);
+  if (input.dtype == DType::kUint8 || values.certainty == Certainty::kSure) return made;
+  made.guesses_normalisation = !values.is_determined;
+  made.others = other_normalisations(input);
   return made;
+}
+
+OtherWay with_swapped_colours(InputSection input) {
+  input.channels = swapped(input.channels);
+  std::swap(input.mean[0], input.mean[2]);
+  std::swap(input.std[0], input.std[2]);
+  return {fmt::format("colours in the order {}", name_of(input.channels)), std::move(input)};
 }
 
 }  // namespace tideline

@@ -14,6 +14,7 @@ struct Preparation {
   InputSection input;
   std::vector<Remark> remarks;
   std::vector<OtherWay> others;
+  bool guesses_normalisation = false;
 };
 // REQUIRES: clues.picture. `width` and `height`: what the model was run with. `output`: null before that is known.
 Preparation guess_preparation(const Clues& clues, std::uint32_t width, std::uint32_t height, const OutputGuess* output);

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.h"
+#include "core/platform/command_folder.h"
 #include "models/autoconfig/aspect_ratio.h"
 #include "models/autoconfig/clues.h"
 #include "models/autoconfig/first_run.h"
@@ -122,6 +123,7 @@ class Reader {
  private:
   Result<Reading> read_with(const Model& model, const ModelOptions& options, HubFiles hub) {
     clues_ = gather_clues(model, path_, std::move(hub));
+    clues_.words += " " + given_.family;
     if (given_.needs_fixed_size) clues_.follow.reset();
     reading_ = {.model = clues_.file, .notes = clues_.notes};
     // Paddle's layout detectors and classifiers list their classes under the same key.
@@ -307,6 +309,8 @@ class Reader {
       const auto let_follow = [&](InputSection& input) {
         input.width = input.height = 0;
         input.follow = follow;
+        input.crop.reset();
+        input.crop_rounding = CropRounding::kDown;
       };
       let_follow(prepared.input);
       for (OtherWay& way : prepared.others) let_follow(way.input);
@@ -318,6 +322,7 @@ class Reader {
     reading_.config.input = std::move(prepared.input);
     reading_.remarks = std::move(prepared.remarks);
     reading_.others = std::move(prepared.others);
+    reading_.guesses_normalisation = prepared.guesses_normalisation;
     if (given_.shapes.contains(clues_.picture->name))
       for (Remark& remark : reading_.remarks)
         if (remark.setting == "size") remark.why = "given with --shape";
@@ -454,6 +459,7 @@ class Reader {
     reading_.remarks.push_back({"steps", guess.is_sure ? Certainty::kSure : Certainty::kGuessed, std::move(guess.why),
                                 guess.is_sure ? "" : "check the result on a photo of your own"});
     set_labels(guess);
+    TIDELINE_CHECK_OK(set_known_labels(guess));
     reading_.config.output = std::move(guess.section);
     if (has_steps(reading_))
       for (OutputStep& step : reading_.config.output->steps)
@@ -491,20 +497,29 @@ class Reader {
     if (known > 0)
       reading_.notes.push_back(fmt::format("{} has {} labels, and the model {} classes: the labels are left out",
                                            clues_.labels_from, known, guess.classes));
-    const bool is_of_coco = guess.classes == 0 && (guess.family == Family::kTorchvision || guess.family == Family::kTensorflow);
-    KnownLabels labels = guess.finds_boxes ? detector_labels(is_of_coco ? 90 : guess.classes) : classifier_labels(guess.classes);
-    const bool is_named_coco = guess.classes == 0 && clues_.says("coco") &&
-                               (guess.family == Family::kRtDetr || guess.family == Family::kPaddleDetection);
-    if (is_named_coco) labels = detector_labels(80);
-    if (labels.labels.empty()) {
-      reading_.notes.emplace_back("the file has no class names: write them as `labels` in the output section");
-      return;
-    }
-    guess.section.labels = std::move(labels.labels);
-    reading_.remarks.push_back({"labels", Certainty::kGuessed,
-                                is_named_coco ? "the file has no names, but is named after COCO"
-                                              : fmt::format("as many as {} has; the file has no names", labels.set),
-                                "a model that you trained has classes of your own"});
+    if (given_.labels.empty())
+      reading_.notes.emplace_back(
+          "the file has no class names, so classes are numbers: write `labels` in the output section, or run `tideline init` "
+          "with "
+          "--labels coco, voc or imagenet for a model of that data set");
+  }
+
+  Status set_known_labels(OutputGuess& guess) {
+    if (given_.labels.empty()) return {};
+    const auto refused = [&](std::string_view why) {
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("--labels {}: {} {}", printable(given_.labels), printable(clues_.file), why)};
+    };
+    if (!guess.section.labels.empty()) return given_.family.empty() ? refused("names its classes itself") : Status();
+    if (guess.section.steps.front().kind == OutputKind::kTextBoxes) return refused("has no classes");
+    std::int64_t classes = guess.classes;
+    // Finished boxes do not show how many classes there are. These two families keep the gaps in COCO's numbers.
+    const bool has_gaps = guess.family == Family::kTorchvision || guess.family == Family::kTensorflow;
+    if (classes == 0) classes = given_.labels == "voc" ? 20 : given_.labels == "imagenet" ? 1000 : has_gaps ? 90 : 80;
+    guess.section.labels = known_labels(given_.labels, classes);
+    if (guess.section.labels.empty()) return refused(fmt::format("has {} classes, which that data set has not", classes));
+    reading_.remarks.push_back({"labels", Certainty::kSure, "given with --labels " + given_.labels, ""});
+    return {};
   }
 
   const std::string& path_;
@@ -523,7 +538,26 @@ class Reader {
 }  // namespace
 
 Result<Reading> read_a_model(const std::string& path, const ReadingOptions& options, const CancelToken& cancel) {
-  return Reader(path, options, cancel).read();
+  TIDELINE_TRY(Reading reading, Reader(path, options, cancel).read());
+  if (!options.labels.empty() && !has_steps(reading))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("--labels: {} is {}, without classes", printable(reading.model), printable(reading.what))};
+  return reading;
+}
+
+Status check_normalisation_is_known(const Reading& reading, const std::string& path) {
+  if (!reading.guesses_normalisation) return {};
+  const auto remark = std::ranges::find(reading.remarks, "mean", &Remark::setting);
+  const Error error{ErrorCode::kInvalidArgument,
+                    fmt::format("the normalisation of {} is not known, and a wrong one gives wrong results (the guess: {})",
+                                printable(reading.model, 200), printable(remark->why, 400))};
+  const std::string command = "tideline init " + shell_word(printable(path, 400));
+  return with_fix(error,
+                  has_steps(reading)
+                      ? fmt::format("run `{0} --data DIR` to measure it on a few labelled images, or `{0}` and check `mean` "
+                                    "and `std` in the file that it writes",
+                                    command)
+                      : fmt::format("run `{}`, and check `mean` and `std` in the file that it writes", command));
 }
 
 Reading imagenet_classifier(const std::string& file, std::int64_t classes) {

@@ -1,5 +1,5 @@
 // Reading: what a person would have to write in model.yaml, found in the model itself: in what its exporter wrote down, in the
-// files that a model hub keeps beside it, in its name and shapes, and in the numbers that it answers with when it is run once.
+// files that a model hub keeps beside it, in its graph and shapes, and in the numbers that it answers with when it is run once.
 //
 //   TIDELINE_TRY(const Reading reading, read_a_model("yolov8n.onnx", {.photo = "street.jpg"}, cancel));
 //   TIDELINE_CHECK_OK(write_file_atomic("yolov8n.yaml", write_model_yaml(reading)));
@@ -40,8 +40,9 @@ struct Reading {
   ModelConfig config;
   std::vector<Remark> remarks;                   // one for each setting that is written
   std::vector<std::string> notes;                // what the model answers beside that, and is not read
-  std::vector<OtherWay> others;                  // the likeliest first
+  std::vector<OtherWay> others;                  // other normalisations, the likeliest first
   std::vector<std::string> missing_inputs = {};  // need a value from the user before the model can run on real data
+  bool guesses_normalisation = false;            // neither the model's files nor a recognised family determine it
 };
 
 struct ReadingOptions {
@@ -52,11 +53,19 @@ struct ReadingOptions {
   // Width over height of the camera's frames, for an input size without needless padding. 0: the model's usual size.
   double aspect_ratio = 0;
   bool suggests_aspect_ratio = false;  // a note names the size with the photo's aspect ratio, where the model runs at it
+  std::string labels = {};             // the data set that names the classes (known_labels.h), for a model whose files do not
+  std::string family = {};             // "yolox", where the caller knows the model by its hash
 };
 
 // Loads the model and runs it once, or a few times where its sizes have to be found. Embeddings and unknown outputs get no steps.
 // kUnsupported names what the model is when it has a known kind of result that no step reads; errors of loading and running.
 Result<Reading> read_a_model(const std::string& path, const ReadingOptions& options, const CancelToken& cancel);
+
+// For commands that give results: kInvalidArgument, with the command that settles it, where the normalisation is a guess.
+Status check_normalisation_is_known(const Reading& reading, const std::string& path);
+
+// The input section with its colours in the other order. REQUIRES: it has three channels.
+OtherWay with_swapped_colours(InputSection input);
 
 // For a network that is known to have torchvision's or timm's ImageNet preprocessing, and to end in a softmax.
 Reading imagenet_classifier(const std::string& file, std::int64_t classes);

@@ -110,8 +110,45 @@ TEST_F(ReadingTest, RowsWithObjectnessAndPlacesFromZeroToOne) {
   const Reading yolov5 = sound(answering({{"output", {1, 252, 85}, rows(252, 81)}}));
   EXPECT_EQ(first_step(yolov5).format, BoxFormat::kRows);
   EXPECT_TRUE(first_step(yolov5).has_objectness);
-  EXPECT_THAT(yolov5.config.output->labels, SizeIs(80));
-  EXPECT_EQ(remark(yolov5, "labels").certainty, Certainty::kGuessed);
+  EXPECT_FALSE(yolov5.guesses_normalisation);
+  // One row for each cell: YOLOv6, or YOLOX with decoding.
+  onnx::ModelProto either = answering({{"output", {1, 84, 85}, rows(84, 81)}});
+  EXPECT_TRUE(sound(either, "yolox.onnx").guesses_normalisation);
+  either.mutable_graph()->mutable_node(0)->set_name("/head/obj_preds.0/Conv");
+  const Reading yolox = sound(either);
+  EXPECT_FALSE(yolox.guesses_normalisation);
+  EXPECT_EQ(yolox.config.input->channels, ChannelOrder::kBgr);
+}
+
+TEST_F(ReadingTest, ClassesAreNumbersUnlessTheUserNamesTheirDataSet) {
+  const auto labelled = [&](const std::string& set) { return read_a_model(path("coco.onnx"), {.labels = set}, {}); };
+  const Reading plain = sound(answering({{"output", {1, 252, 85}, rows(252, 81)}}), "coco.onnx");
+  EXPECT_THAT(plain.config.output->labels, SizeIs(0));
+  EXPECT_THAT(plain.notes, testing::Contains(HasSubstr("--labels coco")));
+  EXPECT_EQ(labelled("coco").value().config.output->labels.at(79), "toothbrush");
+  EXPECT_THAT(labelled("voc").error().message, HasSubstr("has 80 classes"));
+  write("coco.onnx", answering({{"output", {1, 1001}, std::vector<float>(1001, -1)}}).SerializeAsString());
+  EXPECT_EQ(labelled("imagenet").value().config.output->labels.at(286), "Egyptian cat");
+  onnx::ModelProto named = answering({{"output", {1, 2}, {0.4F, 0.6F}}});
+  say(named, "classes", "[cat, dog]");
+  write("coco.onnx", named.SerializeAsString());
+  EXPECT_THAT(labelled("coco").error().message, HasSubstr("names its classes itself"));
+}
+
+TEST_F(ReadingTest, MoreNamesThanClassesAreNamedAsTheCause) {
+  onnx::ModelProto proto = answering({{"output0", {1, 5, 84}, turned(rows(84, 1), 5)}});
+  say_ultralytics(proto, "detect", "{0: 'cat', 1: 'dog', 2: 'fox'}");
+  EXPECT_THAT(read(proto).error().message, testing::AllOf(HasSubstr("boxes of 1 class "), HasSubstr("has 3 names")));
+}
+
+TEST_F(ReadingTest, TheFilesNameDecidesNothing) {
+  const onnx::ModelProto proto = answering({{"output", {1, 3}, {3, 1, -1}}});
+  const Reading plain = sound(proto);
+  for (const char* name : {"exhibit_arbeit.onnx", "vit_embed.onnx", "ppocr_cls.onnx"}) {
+    const Reading named = sound(proto, name);
+    EXPECT_EQ(named.config.input, plain.config.input) << name;
+    EXPECT_EQ(named.config.output, plain.config.output) << name;
+  }
 }
 
 TEST_F(ReadingTest, AnswersOfDetrHaveNothingAsTheirLastClass) {
@@ -124,7 +161,7 @@ TEST_F(ReadingTest, AnswersOfDetrHaveNothingAsTheirLastClass) {
   EXPECT_EQ(step.scores, ScoreRule::kSoftmax);
   EXPECT_EQ(step.background, Background::kLast);
   EXPECT_TRUE(step.is_relative);
-  EXPECT_THAT(reading.config.output->labels, SizeIs(91));
+  EXPECT_EQ(reading.what, "a detector of 91 classes");
 }
 
 TEST_F(ReadingTest, ClassifiersSayWhatTheyAreSureOf) {
@@ -133,10 +170,11 @@ TEST_F(ReadingTest, ClassifiersSayWhatTheyAreSureOf) {
   const Reading reading = sound(answering({{"output", {1, 1000}, logits}}));
   EXPECT_EQ(reading.what, "a classifier of 1000 classes");
   EXPECT_EQ(first_step(reading).kind, OutputKind::kSoftmax);
-  EXPECT_EQ(reading.config.output->labels[285], "Egyptian cat");
+  EXPECT_THAT(reading.config.output->labels, SizeIs(0));
+  EXPECT_THAT(check_normalisation_is_known(reading, "my net.onnx").error().fix, HasSubstr("tideline init 'my net.onnx' --data"));
   EXPECT_EQ(remark(reading, "mean").certainty, Certainty::kGuessed);
   EXPECT_FALSE(remark(reading, "mean").check.empty());
-  EXPECT_THAT(reading.others, SizeIs(3));
+  EXPECT_THAT(reading.others, SizeIs(4));
 }
 
 TEST_F(ReadingTest, ADynamicSizeCanTakeTheCamerasAspectRatio) {
@@ -179,6 +217,22 @@ TEST_F(ReadingTest, FilesOfAModelHubAreBelieved) {
   EXPECT_EQ(remark(reading, "mean").certainty, Certainty::kSure);
 }
 
+TEST_F(ReadingTest, AStatedCropAndFilterAreApplied) {
+  const auto input_of = [&] {
+    const Reading reading = sound(answering({{"logits", {1, 2}, {3, 1}}}));
+    EXPECT_EQ(remark(reading, "resize").certainty, Certainty::kSure);
+    EXPECT_FALSE(reading.guesses_normalisation);
+    const InputSection& input = *reading.config.input;
+    return std::tuple(input.resize, input.crop, input.crop_rounding, input.filter);
+  };
+  write("config.json", R"({"architecture": "resnet18", "pretrained_cfg": {"input_size": [3, 64, 64], "crop_pct": 0.95,
+                           "interpolation": "bicubic", "mean": [0.5, 0.5, 0.5], "std": [0.5, 0.5, 0.5]}})");
+  EXPECT_EQ(input_of(), std::tuple(ResizeMode::kCrop, 0.95, CropRounding::kEven, ResizeFilter::kBicubic));
+  write("config.json", R"({"model_type": "deit"})");
+  write("preprocessor_config.json", R"({"size": 73, "crop_size": 64, "resample": 2, "image_mean": 0.5, "image_std": 0.5})");
+  EXPECT_EQ(input_of(), std::tuple(ResizeMode::kStretch, 64.0 / 73, CropRounding::kDown, ResizeFilter::kBilinear));
+}
+
 TEST_F(ReadingTest, ModelsThatNormaliseThemselvesGetWhatTheyExpect) {
   onnx::ModelProto proto = test::empty_model();
   test::add_input(proto, "input", {1, 64, 64, 3});
@@ -215,7 +269,8 @@ TEST_F(ReadingTest, TheShapeDecidesWhetherAModelWithCharactersReadsText) {
   EXPECT_THAT(read(with_characters(answering({{"output", {1, 8, 5}, std::vector<float>(40, 0.2F)}}))).error().message,
               HasSubstr("a line of text"));
   onnx::ModelProto line = answering({{"output", {1, 8, 40}, std::vector<float>(320, 0.025F)}}, {1, 3, 16, 64});
-  EXPECT_THAT(read(line, "ocr_rec.onnx").error().message, HasSubstr("a line of text"));
+  say(line, "description", "OCR");
+  EXPECT_THAT(read(line).error().message, HasSubstr("a line of text"));
 }
 
 std::vector<float> waves(std::size_t count) {

@@ -143,8 +143,9 @@ const std::vector<ExportSignature>& export_signatures() {
        candidate_rows,
        kUltralytics,
        "yolo-generic"},
-      {"YOLOv3 and YOLOv5 without decoding", {kGrid, kGrid, kGrid}, {}, by::usual_anchors, anchor_grids, kUltralytics},
-      {"YOLOv2", {kGrid}, {}, by::yolo_name, anchor_grids, kUltralytics},
+      // Of no family, so that they give no results before the user has seen their anchors.
+      {"YOLOv3 and YOLOv5 without decoding", {kGrid, kGrid, kGrid}, {}, by::usual_anchors, anchor_grids},
+      {"YOLOv2", {kGrid}, {}, by::yolo_name, anchor_grids},
   };
   return kTable;
 }
@@ -196,7 +197,8 @@ CheckedDecoding check_decoding(const OutputStep& step, const Match& match, const
   if (!output_step_specs(step, specs, OpenSizes::kLargest)) return {};
   const auto count = class_count(step, specs);
   const std::int64_t classes = count && *count != kUnknownDim ? *count : 0;
-  if (!trial.clues.labels.empty() && classes > 0 && std::cmp_not_equal(classes, trial.clues.labels.size())) return {};
+  if (!trial.clues.labels.empty() && classes > 0 && std::cmp_not_equal(classes, trial.clues.labels.size()))
+    return {.classes = classes};
   return {fit_of_boxes(step, views_of(match, outputs), trial.width, trial.height), classes};
 }
 
@@ -251,6 +253,10 @@ OutputGuess detector_of(const ExportSignature& row, const Match& match, const la
       .is_sure = is_declared && checked.fit != BoxFit::kImplausible && clues.unknown_inputs.empty(),
       .why = fmt::format("{} ({})", decoding.description, row.exporter),
       .finds_boxes = true};
+  // Decoded YOLOX takes bytes and YOLOv6 values from 0 to 1, and both have one row with an objectness for each cell.
+  if (row.family == Family::kUltralytics && !is_declared && decoding.step.format == BoxFormat::kRows &&
+      decoding.step.has_objectness && match.read[0]->dim(1) == match.trial.cells())
+    made.family = Family::kOther;
   if (checked.fit == BoxFit::kImplausible) made.why += "; but the boxes of the trial run lie outside the image or in its corner";
   if (checked.fit == BoxFit::kNoEvidence && !is_declared) made.why += "; by the shapes alone, since the trial run found nothing";
   made.section.steps.push_back(decoding.step);
@@ -286,6 +292,8 @@ Recognition recognise_detector(const std::vector<Tensor>& outputs, const TrialOu
       // An unknown input may be a size that scales the boxes. Its synthetic value, at most 1, would make them look relative.
       if (!trial.clues.unknown_inputs.empty() && decoding->step.is_relative && evidence != Evidence::kDeclared) continue;
       const CheckedDecoding checked = check_decoding(decoding->step, match, outputs);
+      if (checked.fit == BoxFit::kRefused && evidence == Evidence::kDeclared && found.classes_despite_labels == 0)
+        found.classes_despite_labels = checked.classes;
       const bool needs_checks = evidence != Evidence::kDeclared && checked.fit == BoxFit::kExplains;
       const BoxMotion motion =
           needs_checks && trial.shifted ? motion_under_shift(decoding->step, match, outputs) : BoxMotion::kUnknown;

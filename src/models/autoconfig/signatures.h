@@ -18,6 +18,8 @@ struct Recognition {
   std::string_view model_type = {};    // Frigate's name for the layout, if it has one
   BoxFit best_fit = BoxFit::kRefused;  // without a detector: how far the best row came
   std::string_view objection = {};     // without a detector: what speaks against a row whose boxes looked plausible
+  // Without a detector: the classes of a declared layout that fails only by the number of the model's labels; else 0.
+  std::int64_t classes_despite_labels = 0;
 };
 
 // `outputs` are the tensors of `trial`. A `model_type` is the user's statement of the layout: only its rows are tried, and they

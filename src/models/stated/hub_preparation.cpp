@@ -17,7 +17,7 @@ using Json = nlohmann::json;
 using Sides = std::array<std::uint32_t, 2>;
 using Triple = std::array<double, 3>;
 
-constexpr double kPilBilinear = 2;
+constexpr double kPilBilinear = 2, kPilBicubic = 3;
 // From this size on ConvNeXt's processor stretches the picture instead of cropping it.
 constexpr std::uint32_t kConvNextWarpSide = 384;
 // YOLOS' processor makes both sides multiples of its patches.
@@ -149,10 +149,10 @@ std::optional<HubSize> hub_size_of(const Json& json) {
 }
 
 void set_crop_share(double share, HubPreparation& made) {
-  made.resize = ResizeMode::kCrop;
-  if (std::abs(share - 1) > 1e-3)
-    made.resize_differences.push_back(
-        fmt::format("crops to {:.3g} % of the shorter side, and `crop` takes all of it", 100 * share));
+  if (share >= kCropShareMin && share <= 1)
+    made.crop = share;
+  else
+    made.resize_differences.push_back(fmt::format("crops to {:.3g} % of the resized image, which `crop` cannot", 100 * share));
 }
 
 // The processor that the file names, else that of the model's type. A name that is not known stays an unread key.
@@ -205,9 +205,11 @@ void take_geometry(Keys& keys, const std::optional<Processor>& processor, HubPre
     made.resize_differences.emplace_back("has `do_center_crop`, which its processor does not use");
   if (processor && share && !has_share) made.resize_differences.emplace_back("has `crop_pct`, which its processor does not use");
   if (crops && !crop) made.resize_differences.emplace_back("names no `crop_size`");
-  const auto filter = keys.number("resample");
-  if (filter ? *filter != kPilBilinear : processor && !processor->is_bilinear)
-    made.resize_differences.emplace_back("has a `resample` other than bilinear");
+  const double filter = keys.number("resample").value_or(!processor || processor->is_bilinear ? kPilBilinear : kPilBicubic);
+  if (filter == kPilBicubic)
+    made.filter = ResizeFilter::kBicubic;
+  else if (filter != kPilBilinear)
+    made.resize_differences.emplace_back("has a `resample` other than bilinear and bicubic");
   if (!keys.flag("do_resize", true) || !size) {
     made.resize_differences.emplace_back("names no size to resize to");
     if (crops) made.resize = ResizeMode::kCrop;
@@ -218,15 +220,20 @@ void take_geometry(Keys& keys, const std::optional<Processor>& processor, HubPre
   if (crops) {
     if (crop) made.size = crop->sides;
     if (size->kind == kExact) {
-      if (*made.size != size->sides)
-        made.resize_differences.emplace_back("crops the stretched image, and `stretch` keeps all of it");
+      if ((*made.size)[0] * size->sides[1] != (*made.size)[1] * size->sides[0])
+        made.resize_differences.emplace_back("crops another share of the width than of the height");
+      else if (*made.size != size->sides)
+        set_crop_share(1.0 * (*made.size)[0] / size->sides[0], made);
       return;
     }
+    made.resize = ResizeMode::kCrop;
     set_crop_share(1.0 * (*made.size)[0] / size->sides[0], made);
     if ((*made.size)[0] != (*made.size)[1] || size->kind == kBetween || size->kind == kAtMost)
       made.resize_differences.emplace_back("crops a part that depends on the image's aspect ratio");
   } else if (share) {
-    if (size->sides[0] < kConvNextWarpSide) set_crop_share(*share, made);
+    if (size->sides[0] >= kConvNextWarpSide) return;
+    made.resize = ResizeMode::kCrop;
+    set_crop_share(*share, made);
   } else if (pads) {
     made.size = pad->sides;
     made.resize = ResizeMode::kLetterbox;
@@ -309,11 +316,15 @@ HubPreparation timm_preparation(const Json& config) {
   });
   set_crop_share(keys.number("crop_pct").value_or(kUsualCropShare), made);
   const std::string mode = keys.text("crop_mode");
-  if (mode == "squash") made.resize = ResizeMode::kStretch;
+  made.resize = mode == "squash" ? ResizeMode::kStretch : ResizeMode::kCrop;
+  if (made.crop) made.crop_rounding = CropRounding::kEven;
   if (!mode.empty() && mode != "center" && mode != "squash") made.resize_differences.emplace_back("has another `crop_mode`");
   // The default is bicubic.
-  if (keys.text("interpolation") != "bilinear")
-    made.resize_differences.emplace_back("has an `interpolation` other than bilinear");
+  const std::string filter = keys.text("interpolation");
+  if (filter.empty() || filter == "bicubic")
+    made.filter = ResizeFilter::kBicubic;
+  else if (filter != "bilinear")
+    made.resize_differences.emplace_back("has an `interpolation` other than bilinear and bicubic");
   // The other keys describe the network and its origin.
   const auto mean = keys.get("mean", triple_of), std = keys.get("std", triple_of);
   if (mean && std && !set_values(1 / 255.0, *mean, *std, made)) made.unread = {"mean", "std"};

@@ -20,6 +20,9 @@ struct HubPreparation {
   std::optional<std::array<std::uint32_t, 2>> size;  // width, height
   std::optional<FollowSize> follow;                  // in its place: the picture keeps its proportions, and is not padded
   ResizeMode resize = ResizeMode::kStretch;
+  std::optional<double> crop = {};
+  CropRounding crop_rounding = CropRounding::kDown;
+  ResizeFilter filter = ResizeFilter::kBilinear;
   ChannelOrder order = ChannelOrder::kRgb;
   bool has_values = false;             // false: the file leaves mean and deviation to the defaults of its library
   std::array<float, 3> mean{0, 0, 0};  // as the input section has them: of values from 0 to 1, in `order`
