@@ -178,10 +178,12 @@ bool is_better(const WayTrial& one, const WayTrial& other) {
   return one.loss && other.loss && *one.loss < kLessLoss * *other.loss;
 }
 
-const WayTrial& best_way(const std::vector<WayTrial>& trials) {
+// The first one stays unless another is clearly better. A mere guess gives way to any lower loss.
+const WayTrial& best_way(const std::vector<WayTrial>& trials, const Reading& reading) {
   const WayTrial* best = &trials.front();
   for (const WayTrial& trial : trials)
-    if (is_better(trial, *best)) best = &trial;
+    if (is_better(trial, *best) || (reading.guesses_normalisation && !is_better(*best, trial) && trial.loss < best->loss))
+      best = &trial;
   return *best;
 }
 
@@ -222,14 +224,14 @@ Result<std::vector<WayTrial>> try_ways(const Context& context, const std::string
   for (WayTrial& trial : trials) TIDELINE_CHECK_OK(measure(trial));
   if (reading.config.input->channels == ChannelOrder::kGrey) return trials;
   // A wrong order of colours costs less than a wrong normalisation, so it is tried with the best one alone.
-  const OtherWay swapped = with_swapped_colours(best_way(trials).input);
+  const OtherWay swapped = with_swapped_colours(best_way(trials, reading).input);
   trials.push_back({swapped.name, swapped.input});
   TIDELINE_CHECK_OK(measure(trials.back()));
   return trials;
 }
 
 void settle_way(Reading& reading, const std::vector<WayTrial>& trials, const std::string& folder) {
-  const WayTrial* const chosen = &best_way(trials);
+  const WayTrial* const chosen = &best_way(trials, reading);
   const WayTrial* next = nullptr;
   for (const WayTrial& trial : trials)
     if (&trial != chosen && (next == nullptr || is_better(trial, *next))) next = &trial;

@@ -147,8 +147,9 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
   const DeclaredOutput* const declared = clues.output(output.spec.name);
   const std::string maker = declared != nullptr ? declared->maker : "";
   const bool is_activated = maker == "Softmax" || maker == "Sigmoid";
-  // A few logits may all lie between 0 and 1 for one picture.
-  if (!is_activated && !adds_up && (output.spec.name == "logits" || maker == "Gemm" || maker == "MatMul")) are_scores = false;
+  // A few logits may all lie between 0 and 1 for one picture, and even add up to 1.
+  const bool is_linear = maker == "Gemm" || maker == "MatMul", is_named_logits = output.spec.name == "logits";
+  if (adds_up ? is_linear && is_named_logits : !is_activated && (is_linear || is_named_logits)) are_scores = false;
   const bool has_labels = std::cmp_equal(classes, clues.labels.size());
   if (!has_labels && !are_scores && is_embedding(output, clues)) return embedding(printable(describe(output.spec)));
   // scikit-learn's classifiers list their classes or name their probabilities; a transformer's row may add up to 1 as well.

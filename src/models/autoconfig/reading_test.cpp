@@ -141,6 +141,15 @@ TEST_F(ReadingTest, MoreNamesThanClassesAreNamedAsTheCause) {
   EXPECT_THAT(read(proto).error().message, testing::AllOf(HasSubstr("boxes of 1 class "), HasSubstr("has 3 names")));
 }
 
+TEST_F(ReadingTest, LogitsThatHappenToAddUpToOneStayLogits) {
+  onnx::ModelProto proto = answering({{"features", {1, 1}, {1}}});
+  proto.mutable_graph()->clear_output();
+  test::add_weight(proto, "head", {1, 2}, 0.5F);
+  test::add_node(proto, "MatMul", {"features", "head"}, {"logits"});
+  test::add_output(proto, "logits", {1, 2});
+  EXPECT_EQ(first_step(sound(proto)).kind, OutputKind::kSoftmax);
+}
+
 TEST_F(ReadingTest, TheFilesNameDecidesNothing) {
   const onnx::ModelProto proto = answering({{"output", {1, 3}, {3, 1, -1}}});
   const Reading plain = sound(proto);
