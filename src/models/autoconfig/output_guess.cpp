@@ -303,6 +303,8 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
     const DeclaredOutput* const declared = clues.output(numbers[i].spec.name);
     if (fits || (!best && (declared == nullptr || !declared->has_features()))) best = i;
   }
+  // A softmax over all values of a row leaves no coordinates in it.
+  if (numbers.size() == 1 && clues.outputs.size() == 1 && clues.outputs.front().maker == "Softmax") has_boxes = false;
   const Recognition boxes = has_boxes ? recognise_detector(outputs, trial) : Recognition();
   if (boxes.detector) return *boxes.detector;
   if (!boxes.objection.empty()) {
