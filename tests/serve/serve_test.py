@@ -127,7 +127,7 @@ class Local(ServeTest):
         save(cls.models / "all types.onnx", f"({sides[0]}) => ({sides[1]}) {{ {copies} }}")
         for version, op in ((2, "Neg"), (10, "Abs")):
             save(cls.models / f"pair/{version}/model.onnx", f"(float[N,2] x) => (float[N,2] y) {{ y = {op}(x) }}")
-        (cls.models / "pair/config.pbtxt").write_text('name: "pair"\n')
+        (cls.models / "pair/config.pbtxt").write_text('name: "pair"\nversion_policy { all {} }\n')
         (cls.models / "broken.onnx").write_bytes(b"no model")
         save(cls.models / "words.onnx", "(string[?] x) => (string[?] y) { y = Identity(x) }")
         save(cls.models / "list.onnx", "(float[1] x) => (seq(float[1]) y) { y = SequenceConstruct(x) }")
@@ -163,7 +163,6 @@ class Local(ServeTest):
         self.assertIn("output 'y'", reasons["list"])
         with self.assertRaisesRegex(InferenceServerException, "failed to load"):
             self.client.infer("broken", inputs_of({"x": floats(1, 2)}))
-        self.assertTrue(any("config.pbtxt is not read" in line for line in self.server.lines))
 
     def test_lists_and_statistics(self):
         index = self.client.get_model_repository_index()

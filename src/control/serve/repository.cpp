@@ -1,16 +1,15 @@
 #include "control/serve/repository.h"
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <filesystem>
 #include <iterator>
-#include <set>
+#include <map>
 #include <tuple>
 
 #include <fmt/format.h>
 
-#include "core/base/limits.h"
+#include "control/serve/triton_config.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "models/load/config_lookup.h"
@@ -81,75 +80,84 @@ std::optional<std::uint64_t> version_of(const fs::path& path) {
   return version;
 }
 
-// The names and numbers within `version_policy { ... }` of a config.pbtxt. Nothing: it has none. Empty: it is not closed.
-std::optional<std::vector<std::string>> version_policy_words(std::string_view text) {
-  std::optional<std::vector<std::string>> words;
-  std::string word;
-  int depth = 0;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_') {
-      word += c;
-      continue;
-    }
-    if (words && !word.empty()) words->push_back(word);
-    if (depth == 0 && word == "version_policy") words.emplace();
-    word.clear();
-    if (c == '#' || c == '"') i = std::min(text.find(c == '#' ? '\n' : '"', i + 1), text.size());
-    if (c == '{') ++depth;
-    if (c == '}' && --depth == 0 && words) return words;
-  }
-  if (words) words->clear();
-  return words;
+// Without a stated backend, Triton takes the first that finds its usual file, and tries some before ONNX Runtime.
+Status check_no_other_backend(const fs::path& version) {
+  std::error_code ignored;
+  std::vector<const char*> files{"model.savedmodel", "model.graphdef", "model.plan"};
+  if (!fs::exists(version / "model.onnx", ignored)) files.insert(files.end(), {"model.xml", "model.pt", "model.py"});
+  for (const char* file : files)
+    if (fs::exists(version / file, ignored))
+      return Error{ErrorCode::kUnsupported,
+                   fmt::format("Triton would run {}, and only ONNX models are served: remove it, or write "
+                               "`backend: \"onnxruntime\"` in config.pbtxt",
+                               printable((version / file).string(), 400))};
+  return {};
 }
 
-// Removes the versions of one model that Triton's `version_policy` excludes.
-Status apply_version_policy(const std::string& pbtxt, std::vector<RepositoryEntry>& versions) {
-  TIDELINE_TRY(const std::string text, read_file(pbtxt, limits::kYamlFileBytesMax));
-  const auto words = version_policy_words(text);
-  if (!words) return {};
-  const std::string kind = words->empty() ? "" : words->front();
-  if (kind == "all") return {};
-  std::set<std::uint64_t> numbers;
-  for (const std::string& word : *words)
-    if (std::uint64_t number = 0; std::from_chars(word.data(), word.data() + word.size(), number).ec == std::errc())
-      numbers.insert(number);
-  if (kind == "latest" && numbers.empty()) numbers = {1};
-  std::vector<RepositoryEntry> kept;
-  std::ranges::sort(versions, std::greater(), &RepositoryEntry::version);
-  for (const RepositoryEntry& entry : versions)
-    if (kind == "specific" ? numbers.contains(entry.version)
-                           : kind == "latest" && numbers.size() == 1 && kept.size() < *numbers.begin() && !entry.error)
-      kept.push_back(entry);
-  if (kept.empty())
+// Of a folder that holds one version, whose file config.pbtxt names.
+Status use_named_file(RepositoryEntry& entry, const fs::path& folder, const std::string& file, const fs::path& repository) {
+  TIDELINE_TRY(const Paths paths, list_visible(folder));
+  const std::string model = path_named(paths, file), usual = path_named(paths, "model.onnx");
+  if (model.empty())
+    return Error{ErrorCode::kNotFound, fmt::format("{} has no {}: name the model with `default_model_filename` in config.pbtxt",
+                                                   printable(folder.string(), 400), printable(file))};
+  use_model(entry, model, paths);
+  if (usual.empty() || usual == model || !find_repository_config(repository.string(), entry.model).file.empty()) return {};
+  // The model would silently lose its preprocessing and its noise.
+  if (const std::string config = find_repository_config(repository.string(), usual).file; !config.empty())
     return Error{ErrorCode::kInvalidArgument,
-                 fmt::format("the `version_policy` of {} selects no version", printable(pbtxt, 400))};
-  versions = std::move(kept);
+                 fmt::format("config.pbtxt names {}, but {} belongs to the model.onnx beside it: remove that model, or write {}",
+                             printable(file), printable(config, 400),
+                             printable(fs::path(model).replace_extension(".yaml").string(), 400))};
   return {};
+}
+
+using VersionFolders = std::map<std::uint64_t, fs::path, std::greater<>>;
+
+// Also removes the versions that its policy excludes, unless it fails.
+Result<TritonConfig> apply_triton_config(const std::string& pbtxt, const std::string& name, VersionFolders& versions) {
+  TIDELINE_TRY(const std::string text, read_file(pbtxt, kTritonConfigBytesMax));
+  TIDELINE_TRY(TritonConfig config, parse_triton_config(text));
+  if (!config.name.empty() && config.name != name)
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("`name` is '{}', but the folder is '{}'", printable(config.name), printable(name))};
+  VersionFolders kept;
+  for (const auto& version : versions)
+    if (kept.size() < config.latest && (!config.specific || config.specific->contains(static_cast<std::int64_t>(version.first))))
+      kept.insert(version);
+  if (kept.empty() && !versions.empty()) return Error{ErrorCode::kInvalidArgument, "`version_policy` selects no version"};
+  versions = std::move(kept);
+  return config;
 }
 
 void add_model_folder(const fs::path& folder, Repository& repository) {
   const std::string name = folder.filename().string();
   const Result<Paths> paths = list_visible(folder);
   if (!paths) return repository.notes.push_back(paths.error().message);
-  std::vector<RepositoryEntry> versions;
+  VersionFolders versions;
   for (const fs::path& path : *paths)
-    if (const auto version = version_of(path)) {
-      versions.push_back({.name = name, .version = *version});
-      use_folder(versions.back(), path);
-    }
-  if (versions.empty() && !models_among(*paths).empty()) {
-    versions.push_back({.name = name});
-    use_folder(versions.back(), folder);
-  }
+    if (const auto version = version_of(path)) versions[*version] = path;
+  if (versions.empty() && !models_among(*paths).empty()) versions[1] = folder;
+  std::optional<TritonConfig> config;
+  Status readable;
   if (const std::string pbtxt = path_named(*paths, "config.pbtxt"); !pbtxt.empty()) {
-    repository.notes.push_back(fmt::format(
-        "{} is not read, except for `version_policy`: tensors are those of the ONNX file, and requests are not batched",
-        printable(pbtxt, 400)));
-    if (const Status applied = apply_version_policy(pbtxt, versions); !applied)
-      for (RepositoryEntry& entry : versions) entry.error = entry.error.value_or(applied.error());
+    if (Result<TritonConfig> applied = apply_triton_config(pbtxt, name, versions)) {
+      config = std::move(*applied);
+    } else {
+      readable = with_context(applied.error(), printable(pbtxt, 400));
+      // An ensemble has no files, and is listed with its reason too.
+      if (versions.empty()) versions[1] = folder;
+    }
   }
-  std::ranges::move(versions, std::back_inserter(repository.entries));
+  for (const auto& [version, path] : versions) {
+    RepositoryEntry& entry = repository.entries.emplace_back(RepositoryEntry{.name = name, .version = version});
+    Status usable = readable;
+    const bool is_onnx = config && (config->states_backend || config->model_file != "model.onnx");
+    if (usable && path != folder && !is_onnx) usable = check_no_other_backend(path);
+    if (usable && config) usable = use_named_file(entry, path, config->model_file, folder.parent_path());
+    if (usable && !config) use_folder(entry, path);
+    if (!usable) entry.error = usable.error();
+  }
 }
 
 }  // namespace

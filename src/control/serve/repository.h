@@ -3,6 +3,7 @@
 //   NAME.onnx                   version 1
 //   NAME/VERSION/model.onnx     Triton's layout; the file may have any name if it is the only .onnx, or be a folder that has it
 //   NAME/model.onnx             version 1
+//   NAME/config.pbtxt           selects the versions and their file as in Triton, or makes the entries errors (triton_config.h)
 //
 // models/load/config_lookup.h finds each model.yaml. STEM.sample, with any extension or as a folder, is a sample input.
 #pragma once
