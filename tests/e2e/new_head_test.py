@@ -31,18 +31,31 @@ CLASSIFIERS = {
                node("MatMul", ["tokens", "fc"], ["z"]), node("ReduceMean", ["z"], ["y"], axes=[1], keepdims=0)],
     "convolution": [node("Conv", ["map", "last"], ["z"]), node("GlobalAveragePool", ["z"], ["p"]), node("Flatten", ["p"], ["y"])],
 }
+LAST = node("Transpose", ["map"], ["nhwc"], perm=[0, 2, 3, 1])
+# Each leads from the map to `y`, which has the same channels.
+LAYOUTS = {
+    "last": [LAST, node("Identity", ["nhwc"], ["y"])],
+    "there and back": [LAST, node("Transpose", ["nhwc"], ["y"], perm=[0, 3, 1, 2])],
+    "reversed": [node("Transpose", ["map"], ["r"]), node("Transpose", ["r"], ["y"], perm=[3, 0, 1, 2])],
+    "channels before tokens": [node("Reshape", ["map", "rows"], ["y"])],
+    "tokens as a map": [*CLASSIFIERS["tokens"][:2], node("Reshape", ["tokens", "grid"], ["y"])],
+    "shuffled": [node("Reshape", ["map", "groups"], ["g"]), node("Transpose", ["g"], ["s"], perm=[0, 2, 1, 3, 4]),
+                 node("Reshape", ["s", "planes"], ["y"])],
+}
+UNKNOWN_LAYOUT = [node("Reshape", ["map", "grid"], ["y"])]
 
 
 def write_model(path: pathlib.Path, kind: str, opset: int = 13) -> None:
     """Sin has no gradient in the training engine."""
     nodes = [node("Conv", ["x", "conv"], ["c"]), node("Sin", ["c"], ["map"]), node("GlobalAveragePool", ["map"], ["pool"]),
-             node("Flatten", ["pool"], ["row"]), *CLASSIFIERS[kind]]
+             node("Flatten", ["pool"], ["row"]), *{**CLASSIFIERS, **LAYOUTS, "unknown": UNKNOWN_LAYOUT}[kind]]
     weights = {"conv": CONV, "fc": np.ones((CHANNELS, 4), np.float32), "last": np.ones((4, CHANNELS, 1, 1), np.float32),
-               "rows": np.array([1, CHANNELS, SIDE * SIDE]),
+               "rows": np.array([1, CHANNELS, SIDE * SIDE]), "grid": np.array([1, SIDE, SIDE, CHANNELS]),
+               "groups": np.array([1, 2, CHANNELS // 2, SIDE, SIDE]), "planes": np.array([1, CHANNELS, SIDE, SIDE]),
                "bytes": np.ones((CHANNELS, 4), np.uint8), "scale": np.array(1 / 127, np.float32), "zero": np.array(128, np.uint8)}
     used = [numpy_helper.from_array(value, name) for name, value in weights.items() if any(name in each.input for each in nodes)]
     x = helper.make_tensor_value_info("x", onnx.TensorProto.FLOAT, [1, 3, SIDE, SIDE])
-    y = helper.make_tensor_value_info("y", onnx.TensorProto.FLOAT, [1, 4])
+    y = helper.make_tensor_value_info("y", onnx.TensorProto.FLOAT, [1, 4] if kind in CLASSIFIERS else None)
     graph = helper.make_graph(nodes, kind, [x], [y], used)
     onnx.save(helper.make_model(graph, opset_imports=[helper.make_opsetid("", opset)]), str(path))
     path.with_suffix(".yaml").write_text(f"version: 1\ninput: {{size: [{SIDE}, {SIDE}]}}\n")
@@ -109,6 +122,17 @@ class NewHead(Case):
                 self.assertEqual(self.result("evaluate pets/model.onnx --config pets/model.yaml --data images:other")["accuracy"], 1)
                 weights = hashlib.sha256((self.folder / "pets/model.onnx").read_bytes()).hexdigest()
                 self.assertIn(f'model_sha256: "{weights}"', (self.folder / "pets/model.yaml").read_text())
+
+    def test_a_map_is_averaged_over_its_positions_in_any_layout(self) -> None:
+        line = "train m.onnx --new-head photos --cut y --out pets"
+        for kind in LAYOUTS:
+            with self.subTest(kind):
+                write_model(self.folder / "m.onnx", kind)
+                self.assertEqual(self.result(line)["accuracy"], 1)
+                weights = onnx.load(str(self.folder / "pets/model.onnx")).graph.initializer
+                self.assertEqual([list(each.dims) for each in weights if each.name.startswith("head_mean")], [[CHANNELS]])
+        write_model(self.folder / "m.onnx", "unknown")
+        self.assertIn("which axis of 'y'", self.tideline(line, exit_code=3).stderr)
 
     def test_mistakes_are_named_and_the_input_is_kept(self) -> None:
         write_model(self.folder / "model.onnx", "float")

@@ -10,6 +10,7 @@
 #include "models/engine/probe.h"
 #include "train/exits/frozen_trunk.h"
 #include "train/exits/head.h"
+#include "train/transfer/channel_axis.h"
 
 namespace tideline::train {
 namespace {
@@ -92,28 +93,38 @@ Result<Trunk> cut_trunk(Engine& engine, Model& model, const std::string& cut, co
   const std::vector<std::int64_t>& shape = source.measured_shape;
   const auto is_long = [](std::int64_t dim) { return dim > 1; };
   const std::ptrdiff_t long_dims = shape.empty() ? 0 : std::count_if(shape.begin() + 1, shape.end(), is_long);
-  const bool is_map = shape.size() == 4 && long_dims > 1 && shape[1] > 1;
-  if (long_dims != 1 && !is_map && !has_tokens(source))
+  const bool has_positions = long_dims > 1 && shape.size() <= 4;
+  std::optional<std::size_t> axis = channel_axis(model.graph(), proto.graph(), source);
+  if (!axis && has_tokens(source)) axis = 2;
+  if (has_positions && !axis)
+    return Error{ErrorCode::kUnsupported,
+                 fmt::format("the model does not show which axis of '{}', which is {}, has the channels: choose the output of a "
+                             "convolution or of a pool with --cut",
+                             printable(trunk.source), describe({"", source.spec.dtype, shape}))};
+  if (has_positions ? *axis == 0 || !is_long(shape[*axis]) : long_dims != 1)
     return Error{ErrorCode::kUnsupported,
                  fmt::format("a head reads a row of features, tokens, or a map of channels, height and width, but "
                              "'{}' is {}: choose another tensor with --cut",
                              printable(trunk.source), describe({"", source.spec.dtype, shape}))};
-  trunk.features = has_tokens(source) ? shape.back() : *std::find_if(shape.begin() + 1, shape.end(), is_long);
+  trunk.features = has_positions ? shape[*axis] : *std::find_if(shape.begin() + 1, shape.end(), is_long);
 
   onnx::GraphProto& graph = *proto.mutable_graph();
   Names names(graph);
   NodeWriter writer(graph, names);
   TIDELINE_TRY(std::string row, as_floats(graph, writer, source.spec));
-  if (has_tokens(source)) {
+  if (has_positions && *axis != 1) {
     // A pool, because ReduceMean takes its axes differently from one opset to the next.
     onnx::NodeProto& transpose = writer.add_as(names.fresh("head_tokens"), "Transpose", {row});
     onnx::AttributeProto& order = *transpose.add_attribute();
     order.set_name("perm");
     order.set_type(onnx::AttributeProto::INTS);
-    for (const int axis : {0, 2, 1}) order.add_ints(axis);
+    order.add_ints(0);
+    order.add_ints(static_cast<std::int64_t>(*axis));
+    for (std::size_t other = 1; other < shape.size(); ++other)
+      if (other != *axis) order.add_ints(static_cast<std::int64_t>(other));
     row = transpose.output(0);
   }
-  if (is_map || has_tokens(source)) row = writer.add_as(names.fresh("head_pool"), "GlobalAveragePool", {row}).output(0);
+  if (has_positions) row = writer.add_as(names.fresh("head_pool"), "GlobalAveragePool", {row}).output(0);
   trunk.output = writer.add_as(names.fresh("head_features"), "Flatten", {row}).output(0);
   graph.clear_output();
   onnx::ValueInfoProto& output = *graph.add_output();

@@ -20,7 +20,7 @@ struct Trunk {
 // `cut`: the name of a tensor, or the name or number of a cut; empty: the input of the model's last layer with weights. If that
 // layer reads tokens and the model returns tokens, its output. Feature maps and tokens are averaged over their positions, and
 // quantised tensors are dequantised. Measures the model's shapes. kInvalidArgument for an unknown cut, kUnsupported for a tensor
-// that gives no such row.
+// that gives no such row, such as a map whose channel_axis() is unknown.
 Result<Trunk> cut_trunk(Engine& engine, Model& model, const std::string& cut, const Control& control);
 
 // The trunk, then (features - mean) x scale, then a head of make_head(), whose output is the only one.
