@@ -19,7 +19,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos")
 import frames
 import numpy
 import onnx
-from harness import ROOT, Case, network, wire, write_json
+from harness import BINARY, ROOT, Case, network, wire, write_json
 from onnx import helper, numpy_helper
 
 HOSTS = {"gateway": "192.0.2.10", "server": "192.0.2.20", "third": "192.0.2.99"}
@@ -119,6 +119,14 @@ class Invitation(Machines):
         self.on("gateway", RUN, "--open-to", "192.0.2.0/24")
         self.assertIn("invite from that one", self.on("server", "fleet invite third --listen", HOSTS["server"], exit_code=3).stderr)
         self.assertIn("has invited machines", self.on("gateway", "trust join 192.0.2.99:7410", exit_code=3).stderr)
+
+    def test_a_service_account_invites_from_a_folder_that_it_cannot_read(self):
+        # Root without its capabilities, which can still run the program wherever that lies.
+        program = ["setpriv", "--bounding-set=-all", "--inh-caps=-all", BINARY]
+        closed = self.folder / "closed"
+        closed.mkdir(mode=0)
+        self.on("gateway", "fleet invite server --out", self.folder / "server", program=program, cwd=closed)
+        self.assertIn("permission denied", self.on("gateway", "fleet invite closed", program=program, exit_code=3).stderr)
 
     def test_a_name_is_one_machine_of_one_cluster(self):
         def token_of(machine):

@@ -109,8 +109,9 @@ Status invite_machine(const Context& context, const InviteArguments& arguments) 
   const std::string& first = arguments.first;
   const bool means_site = !request.name.empty() || !request.address.empty() || !request.monthly.empty() ||
                           first.find('/') != std::string::npos || first.ends_with(".yaml") || first.ends_with(".yml");
-  // An unreadable site looks like none.
-  if (const std::string why = site::access_problem(site::path_in(first, site::kSettingsFile)); !why.empty())
+  // An unreadable site looks like none. Under `sudo -u`, the working directory is often unreadable itself, and a name is no path.
+  if (const std::string why = site::access_problem(site::path_in(first, site::kSettingsFile));
+      !why.empty() && (means_site || site::has(".", first)))
     return Error{ErrorCode::kInvalidArgument, why};
   if (!means_site) return invite_to_account(context, arguments);
   return with_fix({ErrorCode::kInvalidArgument, fmt::format("{} is no site of `tideline watch --site`", printable(first, 400))},
