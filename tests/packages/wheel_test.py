@@ -21,7 +21,7 @@ import onnx
 import onnx.parser
 import onnxruntime
 import tideline
-from harness import ROOT, run, wait_for
+from harness import ROOT, network, run, wait_for
 from support import DETECTOR, DETECTOR_CONFIG, PHOTO, PackageTest, write_cluster
 
 COMMAND = pathlib.Path(sys.executable).with_name("tideline")
@@ -362,6 +362,48 @@ class Clusters(WheelCase):
                              (self.folder / "observer", tideline.PermissionDeniedError)):
             with self.subTest(trust), self.assertRaises(error):
                 request(trust)
+
+    def test_a_node_on_another_machine(self):
+        addresses, switch = {"gateway": "192.0.2.10", "server": "192.0.2.20"}, network.Internet()
+        hosts = {name: network.Host() for name in addresses}
+        homes = {name: {**os.environ, "XDG_STATE_HOME": str(self.folder / f"{name}.state")} for name in addresses}
+        for name, host in hosts.items():
+            switch.attach(host, addresses[name])
+        self.model("(float[1, 4] x) => (float[1, 4] y) { a = Relu(x)  b = Mul(a, a)  y = Neg(b) }")
+        write_cluster(self.folder / "site.yaml", gateway="192.0.2.10:7411", server="192.0.2.20:7411")
+
+        def start_nodes(*options):
+            for name, host in hosts.items():
+                with host.entered():
+                    yield self.new_node(name, *options, listen=f"{addresses[name]}:7411", program=[COMMAND], env=homes[name]).start()
+
+        def request(machine="gateway", **options):
+            with hosts[machine].entered():
+                return self.call(sys.executable, "-c", f"""if True:
+                    import numpy, tideline
+                    try:
+                        session = tideline.InferenceSession("model.onnx", cluster="site.yaml", cuts=[1], profile_time=0.1,
+                                                            **{options})
+                        print(session.run(None, {{"x": numpy.full((1, 4), 3, "f")}})[0].sum(), "server" in session.route)
+                    except tideline.UnauthenticatedError as error:
+                        print("refused:", error)""", env=homes[machine]).stdout.strip()
+
+        nodes = list(start_nodes("--open-to", "192.0.2.0/24"))
+        # Requests start at the gateway's node, which serves its own account in any case.
+        self.assertEqual(request("server", open_to="192.0.2.0/24"), "-36.0 True")
+        self.assertRegex(request("server"), "^refused:")
+        for node in nodes:
+            node.stop()
+        list(start_nodes())
+        self.assertRegex(request(open_to="192.0.2.0/24"), "^refused:")
+        refusal, invitation = request(), "fleet invite server --listen 192.0.2.10"
+        self.assertIn(f"`tideline {invitation}`", refusal)
+        with hosts["gateway"].entered():
+            waiting = self.new_command(invitation, ready="tljoin1.", program=[COMMAND], env=homes["gateway"]).start()
+        with hosts["server"].entered():
+            self.tideline(re.search(r"tideline (trust join \S+)", waiting.output)[1], input=waiting.address + "\n",
+                          program=[COMMAND], env=homes["server"])
+        self.assertEqual(request(), "-36.0 True")
 
     def test_the_python_guide_shows_what_it_prints(self):
         page = ROOT / "docs/guides/python.md"
