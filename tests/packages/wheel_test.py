@@ -375,7 +375,8 @@ class Clusters(WheelCase):
         def start_nodes(*options):
             for name, host in hosts.items():
                 with host.entered():
-                    yield self.new_node(name, *options, listen=f"{addresses[name]}:7411", program=[COMMAND], env=homes[name]).start()
+                    yield self.new_node(name, *options, listen=f"{addresses[name]}:7411", program=[COMMAND],
+                                        env=homes[name]).start()
 
         def request(machine="gateway", **options):
             with hosts[machine].entered():

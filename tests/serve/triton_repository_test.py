@@ -119,7 +119,8 @@ class Repository(Case):
                     self.assertEqual({expected in reason for reason in reasons.values()}, {True}, reasons)
                     self.assertIsNone(self.result(server, name))
                 else:
-                    self.assertEqual({each: self.result(server, f"{name}/versions/{each}") for each in reasons}, expected, reasons)
+                    results = {each: self.result(server, f"{name}/versions/{each}") for each in reasons}
+                    self.assertEqual(results, expected, reasons)
                     self.assertEqual(self.result(server, name), max(expected.values()))
 
         self.write("named", 'default_model_filename: "model.onnx"', {})
