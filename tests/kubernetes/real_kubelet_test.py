@@ -26,6 +26,7 @@ COMPONENTS = ("cloud", "edge", "operator")
 USER = "65532"
 # The machine has one core, and is an edge machine.
 ONE_MACHINE = {
+    "openTo": [machine.ROUTER],  # from which the test reads metrics
     "cloud": {"workers": 1, "resources": {"requests": {"cpu": "250m"}}, "affinity": {"podAntiAffinity": {}}},
     "operator": {"replicas": 1, "extraArgs": ["--profile-time=0.2"]}}
 REPLACEMENTS = {"CAMERA_PASSWORD=...": f"CAMERA_PASSWORD='{CAMERA_PASSWORD}'", "password=...": f"password='{BROKER_PASSWORD}'",
