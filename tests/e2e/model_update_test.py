@@ -104,6 +104,27 @@ class Run(Updates):
         write_json(self.folder / "m.yaml", settings(labels=frames.LABELS) | {"model_sha256": refusal.split()[-1].strip("`")})
         self.assertEqual(self.result()[0], (SWAPPED[0], frames.LABELS[SWAPPED[0]]))
 
+    def test_a_hubs_preprocessing_and_names_are_read_at_each_load(self):
+        graph = helper.make_graph(
+            [helper.make_node("GlobalAveragePool", ["pixel_values"], ["means"]), helper.make_node("Flatten", ["means"], ["logits"])],
+            "colours", [helper.make_tensor_value_info("pixel_values", onnx.TensorProto.FLOAT, [1, 3, 32, 32])],
+            [helper.make_tensor_value_info("logits", onnx.TensorProto.FLOAT, [1, 3])])
+        self.put("m.onnx", helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)]).SerializeToString())
+
+        def best_class(names, mean):
+            write_json(self.folder / "config.json", {"model_type": "vit", "id2label": dict(enumerate(names))})
+            write_json(self.folder / "preprocessor_config.json", {"size": 32, "image_mean": mean, "image_std": [0.5] * 3})
+            if not (self.folder / "events.jsonl").exists():
+                self.tideline("init m.onnx --force")
+            self.tideline("run m.onnx --input photo.jpg -n 1 --events events.jsonl")
+            return self.events()[-1]["answer"]["classes"][0]["label"]
+
+        # The photo is grey, so the channel with the least mean wins.
+        self.assertEqual(best_class("abc", [0.1, 0.5, 0.5]), "a")
+        self.assertEqual(best_class("xyz", [0.5, 0.5, 0.1]), "z")
+        (self.folder / "preprocessor_config.json").unlink()
+        self.assertIn("which do not state it", self.tideline("run m.onnx --input photo.jpg", exit_code=3).stderr)
+
 
 class Serve(Updates):
     def start(self):
@@ -193,6 +214,22 @@ class Fleet(Updates):
         self.assertIn("task 'm' no longer fits", self.tideline("fleet reload fleet.yaml", exit_code=4).stderr)
         self.restart()
         self.assertEqual(self.wait_for_result(FIRST), version)
+
+    def test_a_nodes_task_keeps_its_route_if_a_store_refuses_the_weights(self):
+        write_json(self.folder / "cameras.yaml", {"door": self.camera()})
+        self.cluster([self.new_node("gateway", "--cameras", "cameras.yaml").start(),
+                      self.new_node("server", "--store-bytes", "3MB").start()])
+        self.put("m.onnx", exported(swapped=False, width=100))
+        self.start({"m": {"source": "gateway", "node": "server", "rate": "5/s", "frames": {"camera": "door"}}},
+                   cluster="cluster.yaml")
+        self.wait_for_result(FIRST)
+        self.put("m.onnx", exported(swapped=True, width=100))
+        self.tideline("fleet reload fleet.yaml")
+        version = self.wait_for_result(SWAPPED)
+        self.put("m.onnx", exported(swapped=False, width=20_000))
+        self.assertIn("store", self.tideline("fleet reload fleet.yaml", exit_code=7).stderr)
+        self.assertEqual(self.wait_for_result(SWAPPED), version)
+        self.assertEqual({outcome(event["answer"]) for event in self.events()}, {FIRST, SWAPPED})
 
 
 class Site(Updates):

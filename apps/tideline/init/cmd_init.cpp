@@ -180,7 +180,7 @@ Status run_init(const Context& context, InitArguments arguments) {
                        : "these images do not settle `mean` and `std`: add more, or compare with the training code");
   if (is_prose(context)) print_reading(context, reading);
   for (const std::string& note : reading.notes) print_note(context, printable(note, 400));
-  TIDELINE_CHECK_OK(write_file_atomic(arguments.out, write_model_yaml(reading)));
+  TIDELINE_CHECK_OK(write_file_atomic(arguments.out, write_model_yaml(reading, piped ? "" : arguments.model)));
   nlohmann::ordered_json json = to_json(reading);
   json["config"] = arguments.out;
   for (const WayTrial& trial : trials)

@@ -147,7 +147,8 @@ Result<std::string> inferred_config(const Context& context, const watch::Site& s
                                     printable(summary(*reading), 400)));
   if (!reading->config.output || reading->config.output->steps.empty())
     for (const std::string& note : reading->notes) print_note(context, printable(note, 400));
-  return write_model_yaml(*reading);
+  // The site chooses the default detector's size.
+  return write_model_yaml(*reading, site.has_default_detector ? "" : site.model);
 }
 
 // Beside `max_loss`, a fleet file takes only the number of blocks.
@@ -581,6 +582,8 @@ Status complete_change(const Context& context, const WatchArguments& arguments, 
                fmt::format("it has the graph of the site's model, and keeps the settings in {}", printable(site.config, 400)));
   }
   if (known) {
+    if (!site.model.empty() && site.config.empty())
+      TIDELINE_CHECK_OK(watch::check_settings_fit(stored.fleet.models[*known], site.model, context.interrupted));
     ModelArguments model = fleet::arguments_of(stored.fleet.models[*known]);
     if (!site.model.empty()) model.model = site.model;
     if (!site.config.empty()) model.config = site.config;

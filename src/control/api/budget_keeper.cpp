@@ -64,6 +64,7 @@ Result<BudgetOffer::Variants> load_fitted_variants(const LossBudget& budget, con
                                                    const BudgetOffer::Variants& known, const Control& control) {
   BudgetOffer::Variants variants;
   ModelArguments arguments = budget.arguments;
+  arguments.original = arguments.model;
   for (const LossyOption& option : lossy.options) {
     if (!option.is_within_budget || option.variant.empty() || is_image_codec(option.codec)) continue;
     arguments.model = variant_file(lossy.folder, option);

@@ -9,6 +9,7 @@
 #include "core/platform/files.h"
 #include "core/tensor/npy.h"
 #include "models/input/picture_batch.h"
+#include "models/load/configured.h"
 #include "models/load/inputs.h"
 #include "models/load/raw_inputs.h"
 #include "models/load/signal_input.h"
@@ -65,8 +66,9 @@ class Collecting {
       TIDELINE_CHECK_OK(add_file(files_, FileKind::kData, file.name, bytes, file.tensors));
     }
     if (!arguments_.config.empty()) {
-      TIDELINE_TRY(std::string config, read_file(arguments_.config, limits::kYamlFileBytesMax));
-      add(FileKind::kConfig, "", std::move(config));
+      // With what the hub's files state, which the node does not get.
+      TIDELINE_TRY(Configured configured, configure(arguments_));
+      add(FileKind::kConfig, "", std::move(configured.text));
     }
     TIDELINE_TRY(constants_, constant_inputs(arguments_));
     TIDELINE_CHECK_OK(add_sample());

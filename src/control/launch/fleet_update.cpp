@@ -17,7 +17,7 @@
 #include "core/base/text.h"
 #include "core/platform/thread_pool.h"
 #include "models/load/config_lookup.h"
-#include "planning/fleet/plan_fleet.h"
+#include "planning/fleet/replan.h"
 #include "planning/fleet/site.h"
 
 namespace tideline::fleet {
@@ -100,9 +100,10 @@ Result<std::map<std::string, std::string>> refused_tasks(const CoordinatorSetup&
   Fleet fleet = setup.fleet;
   for (FleetTask& task : fleet.tasks)
     if (setup.is_site && can_lower_rate(fleet, task)) task.rate_hz = kLowestRateHz;
-  TIDELINE_TRY(const FleetPlan plan, plan_fleet(fleet, setup.profiles, setup.plan));
-  for (std::size_t i = 0; i < fleet.tasks.size(); ++i)
-    if (!plan.tasks[i].admitted) refused[fleet.tasks[i].name] = plan.tasks[i].why;
+  const std::vector<TaskHistory> without_places(fleet.tasks.size());
+  TIDELINE_TRY(const Replanned next, replan(std::move(fleet), setup.profiles, without_places, {}, {.cancel = setup.plan.cancel}));
+  for (std::size_t i = 0; i < next.plan.tasks.size(); ++i)
+    if (!next.plan.tasks[i].admitted) refused[next.fleet.tasks[i].name] = next.plan.tasks[i].why;
   return refused;
 }
 
@@ -191,7 +192,7 @@ class Trials {
     updated.insert(held_back.begin(), held_back.end());
     const auto before = load_all_but(updated);
     const auto refused_before = before ? refused_tasks(*before) : before.error();
-    if (!refused_before) return caller_.control.check();
+    if (!refused_before || refused_before->size() >= refused->size()) return caller_.control.check();
     for (const auto& [task, why] : *refused)
       if (!refused_before->contains(task))
         return of_model({ErrorCode::kInfeasible, fmt::format("with its new version, task '{}' no longer fits: {}", task, why)},

@@ -18,7 +18,11 @@ Error in_model_files(Error error, const FleetModel& model);
 
 // What a model of the fleet is loaded from.
 inline ModelArguments arguments_of(const FleetModel& model) {
-  return {.model = model.file, .config = model.config, .input = model.input, .variant = model.is_fitted ? "" : model.variant};
+  return {.model = model.file,
+          .config = model.config,
+          .input = model.input,
+          .variant = model.is_fitted ? "" : model.variant,
+          .original = model.original};
 }
 // The model of that number, with a made-up picture where cameras give the real ones.
 // `profiles`: of its nodes, where there are some; a null one is none.

@@ -1,8 +1,10 @@
 #include "control/watch/previous_model.h"
 
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
 #include <set>
+#include <span>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -16,6 +18,7 @@
 #include "core/platform/files.h"
 #include "core/series/kept_readings.h"
 #include "core/yaml_edit/yaml_edit.h"
+#include "models/autoconfig/reading.h"
 #include "models/load/configured.h"
 #include "models/model/hub_origin.h"
 
@@ -152,6 +155,25 @@ std::optional<std::size_t> retrained_model_of(const StoredSite& stored, const Si
     return !outline || !own || own->ops != outline->ops || stored.fleet.models[model].config.empty();
   });
   return models.size() == 1 ? std::optional(*models.begin()) : std::nullopt;
+}
+
+Status check_settings_fit(const fleet::FleetModel& stored, const std::string& model, const CancelToken& cancel) {
+  const auto before = read_outline(stored.file), after = read_outline(model);
+  if (!before || !after || before->ops == after->ops) return {};
+  const auto kept = configure({.model = model, .config = stored.config});
+  if (!kept || !kept->section) return {};
+  const auto reading = read_a_model(model, {.photo = stored.input, .shapes = {}}, cancel);
+  if (!reading || !reading->config.input || reading->guesses_normalisation) return {};
+  const InputSection &needed = *reading->config.input, &own = *kept->section;
+  const auto is_near = [](float one, float other) { return std::abs(one - other) < 1e-3F; };
+  const auto are_near = [&](const auto& one, const auto& other) {
+    return std::ranges::equal(std::span(one).first(own.channel_count()), std::span(other).first(own.channel_count()), is_near);
+  };
+  if (needed.channels == own.channels && are_near(needed.mean, own.mean) && are_near(needed.std, own.std)) return {};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("{0} has another graph than the site's model, and needs another normalisation than {1}: run `tideline "
+                           "init {0}`, carry your settings over to its file, and repeat this command",
+                           printable(model, 400), printable(stored.config, 400))};
 }
 
 Status retire_replaced_model(site::FolderEdit& edit, const StoredSite& stored) {

@@ -8,12 +8,9 @@
 #include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/base/yaml.h"
 #include "models/autoconfig/known_inputs.h"
 #include "models/load/real_inputs.h"
-#include "models/output/labels.h"
-#include "models/stated/python_text.h"
-#include "models/stated/rfdetr_metadata.h"
+#include "models/stated/stated_model.h"
 
 namespace tideline {
 namespace {
@@ -46,35 +43,14 @@ bool take_picture(const TensorSpec& spec, const std::string& producer, Clues& cl
   return true;
 }
 
-bool are_numbers(const std::vector<std::string>& labels) {
-  return std::all_of(labels.begin(), labels.end(), [](const std::string& label) {
-    return !label.empty() && label.find_first_not_of("0123456789") == std::string::npos;
-  });
-}
-
-void find_labels(Clues& clues) {
-  const auto take = [&](std::vector<std::string> labels, std::string from) {
-    if (!clues.labels.empty() || labels.empty()) return;
-    clues.labels = std::move(labels);
-    clues.labels_from = std::move(from);
-  };
-  for (const std::string_view key : {"names", "classes", "labels", "class_names"}) {
-    const std::string_view text = clues.metadata(key);
-    if (text.empty() || !clues.labels.empty()) continue;
-    auto labels = parse_labels(text.starts_with('{') || text.starts_with('[') ? python_as_yaml(text) : std::string(text), key);
-    // YAML itself, whose single quotes differ from Python's.
-    if (auto plain = labels ? labels : parse_labels(text, key))
-      take(std::move(*plain), fmt::format("`{}` in the file", key));
-    else
-      clues.notes.push_back(fmt::format("`{}` in the file is not used: {}", key, labels.error().message));
-  }
-  take(clues.facts.classes, "the classifier in the file");
-  clues.has_own_labels = !clues.labels.empty();
+void take_stated(StatedModel stated, Clues& clues) {
+  clues.labels_from = stated.labels_from + (stated.labels.empty() || stated.names_classes() ? "" : ", which are only numbers");
+  clues.hub = std::move(stated.hub);
+  clues.labels = std::move(stated.labels);
+  clues.has_own_labels = stated.has_own_labels;
+  clues.notes = std::move(stated.notes);
   if (clues.has_own_labels && !clues.hub.labels.empty() && clues.hub.labels != clues.labels)
-    clues.hub_doubt = fmt::format("config.json has different labels than {}", clues.labels_from);
-  take(clues.hub.labels, "config.json beside the model");
-  // Numbers in the place of names say nothing that the number of a class does not.
-  if (clues.is_ultralytics() && are_numbers(clues.labels)) clues.labels_from += ", which are only numbers";
+    clues.hub_doubt = fmt::format("config.json has different labels than {}", stated.labels_from);
 }
 
 void find_outputs(const Graph& graph, Clues& clues) {
@@ -104,22 +80,6 @@ void find_further_inputs(const Graph& graph, Clues& clues) {
     else if (clues.picture && spec.name != clues.picture->name && affects_outputs(graph, id))
       clues.unknown_inputs.push_back(spec);
   }
-}
-
-void read_rfdetr_metadata(Clues& clues) {
-  if (clues.metadata(kRfdetrKey).empty()) return;
-  const DeclaredOutput* const logits = clues.output("labels");
-  auto own = parse_rfdetr_metadata(clues.metadata(kRfdetrKey),
-                                   logits != nullptr && logits->spec.shape.size() == 3 ? logits->spec.shape[2] : 0);
-  if (!own) {
-    clues.notes.push_back(fmt::format("`{}` in the file is not used: {}", kRfdetrKey, own.error().message));
-    return;
-  }
-  if (!clues.hub.names().empty())
-    clues.notes.push_back(foreign_files_note(clues.hub, "the model's own metadata is that of RF-DETR"));
-  clues.hub = std::move(*own);
-  clues.labels = clues.hub.labels;
-  clues.labels_from = clues.hub.preparation->file;
 }
 
 void find_words(const Graph& graph, Clues& clues) {
@@ -179,33 +139,12 @@ bool Clues::has_open_rows(std::string_view name) const {
   return shape.size() == 2 && shape[0] == kUnknownDim && (selects_rows || picture->shape.front() != kUnknownDim);
 }
 
-std::optional<std::array<std::uint32_t, 2>> declared_size(const Clues& clues) {
-  // "[640, 640]" or "640": height, width.
-  const auto node = parse_yaml(clues.metadata("imgsz"), "imgsz");
-  if (clues.metadata("imgsz").empty() || !node) return std::nullopt;
-  std::vector<std::int64_t> sides;
-  if (const auto one = node->integer())
-    sides = {*one, *one};
-  else if (const auto list = node->list(); list && list->size() == 2)
-    for (const YamlNode& item : *list) sides.push_back(item.integer() ? *item.integer() : 0);
-  if (sides.size() != 2 || *std::min_element(sides.begin(), sides.end()) < 1 ||
-      *std::max_element(sides.begin(), sides.end()) > limits::kImageSideMax)
-    return std::nullopt;
-  return std::array{static_cast<std::uint32_t>(sides[1]), static_cast<std::uint32_t>(sides[0])};
-}
-
-std::string foreign_files_note(const HubFiles& hub, std::string_view why) {
-  return fmt::format("{} beside the model: not used, because {}", hub.names(), why);
-}
-
 std::string_view Clues::metadata(std::string_view key) const {
   const auto found = facts.metadata.find(key);
   return found == facts.metadata.end() ? std::string_view() : std::string_view(found->second);
 }
 
-bool Clues::is_ultralytics() const {
-  return metadata("author") == "Ultralytics" || (!metadata("names").empty() && !metadata("stride").empty());
-}
+bool Clues::is_ultralytics() const { return has_ultralytics_metadata(facts.metadata); }
 
 bool Clues::declares_rtdetr() const {
   // Older exporters write no `head`. The description is "Ultralytics NAME model trained on PATH".
@@ -220,23 +159,15 @@ bool Clues::takes(std::string_view known_input) const {
 
 Clues gather_clues(const Model& model, const std::string& path, HubFiles hub) {
   const Graph& graph = model.graph();
-  Clues clues{.file = path == "-" ? "model.onnx" : std::filesystem::path(path).filename().string(),
-              .facts = file_facts(model),
-              .hub = std::move(hub)};
-  clues.notes = clues.hub.notes;
-  if (clues.is_ultralytics() && !clues.hub.names().empty()) {
-    clues.notes.push_back(foreign_files_note(clues.hub, "the model's own metadata is that of Ultralytics"));
-    clues.hub = {};
-  }
+  Clues clues{.file = path == "-" ? "model.onnx" : std::filesystem::path(path).filename().string(), .facts = file_facts(model)};
+  take_stated(stated_by(outline_of(model), std::move(hub), clues.facts.classes), clues);
   find_outputs(graph, clues);
-  read_rfdetr_metadata(clues);
   clues.label = own_label(model);
   for (const TensorId id : graph.inputs)
     if (take_picture(graph.tensor(id).spec, clues.facts.producer, clues)) break;
   find_further_inputs(graph, clues);
   if (clues.picture) clues.arithmetic = input_arithmetic(model, clues.picture->name);
   find_words(graph, clues);
-  find_labels(clues);
   compare_sizes(graph, clues);
   return clues;
 }

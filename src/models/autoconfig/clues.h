@@ -74,10 +74,4 @@ struct Clues {
 // `hub`: the files beside the model; they are left out, with a note, where the model's own metadata says how it is used.
 Clues gather_clues(const Model& model, const std::string& path, HubFiles hub);
 
-// Width and height by `imgsz` of the metadata.
-std::optional<std::array<std::uint32_t, 2>> declared_size(const Clues& clues);
-
-// The note for files beside a model that are not used.
-std::string foreign_files_note(const HubFiles& hub, std::string_view why);
-
 }  // namespace tideline

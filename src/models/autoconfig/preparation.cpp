@@ -9,6 +9,7 @@
 #include "core/base/characters.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "models/stated/stated_input.h"
 
 namespace tideline {
 namespace {
@@ -277,7 +278,7 @@ ResizeGuess fit_of(const Clues& clues, const OutputGuess* output) {
 
 Finding size_finding(const Clues& clues, const std::array<std::uint32_t, 2>& size) {
   if (clues.width != 0 && clues.height != 0) return {Certainty::kSure, "the file has no other size"};
-  if (declared_size(clues) == size) return {Certainty::kSure, "`imgsz` in the file"};
+  if (stated_size(clues.facts.metadata) == size) return {Certainty::kSure, "`imgsz` in the file"};
   const auto& hub = clues.hub.preparation;
   if (clues.follow || (hub && hub->size == size)) return found_in_hub(clues);
   if (hub && hub->follow) return {Certainty::kGuessed, hub->file + " keeps the aspect ratio: use that of your images"};

@@ -19,6 +19,7 @@
 #include "models/autoconfig/preparation.h"
 #include "models/autoconfig/signal_guess.h"
 #include "models/output/score_margin.h"
+#include "models/stated/stated_input.h"
 
 namespace tideline {
 namespace {
@@ -54,7 +55,7 @@ std::vector<Size> sizes_to_try(const Clues& clues, bool is_classifier) {
     if (std::find(sizes.begin(), sizes.end(), size) == sizes.end()) sizes.push_back(size);
   };
   if (clues.width != 0 && clues.height != 0) return {{clues.width, clues.height}};
-  if (const auto said = declared_size(clues)) add(*said);
+  if (const auto said = stated_size(clues.facts.metadata)) add(*said);
   if (clues.hub.preparation && clues.hub.preparation->follow) add(usual_size(*clues.hub.preparation->follow));
   if (clues.hub.preparation && clues.hub.preparation->size) add(*clues.hub.preparation->size);
   if (clues.says("ppocr") && clues.says("cls")) add({192, 48});

@@ -71,7 +71,8 @@ OtherWay with_swapped_colours(InputSection input);
 Reading imagenet_classifier(const std::string& file, std::int64_t classes);
 
 // The model.yaml, with a comment beside each setting. parse_model_config() makes Reading::config of it.
-std::string write_model_yaml(const Reading& reading);
+// With `model`, the reading's file, it leaves out what that and the files beside it state, because loading reads them again.
+std::string write_model_yaml(const Reading& reading, const std::string& model = "");
 
 // What a remark's setting is set to, in a line at most: "[640, 640]", "boxes, nms", "80 names".
 std::string setting_text(const Reading& reading, std::string_view setting);

@@ -114,6 +114,19 @@ Status read_size(const YamlNode& node, InputSection& section) {
 }
 
 // What both formats must satisfy; the message is put behind the place where it was found.
+// Returns whether it lists the size.
+Result<bool> read_from_model(const YamlNode& node) {
+  if (!node.present()) return false;
+  constexpr std::array<std::string_view, 4> kStated{"size", "resize", "channels", "mean"};
+  TIDELINE_TRY(const std::vector<YamlNode> words, node.list());
+  bool has_size = false;
+  for (const YamlNode& word : words) {
+    TIDELINE_TRY(const std::size_t position, read_word(word, kStated, kStated.size()));
+    has_size = has_size || position == 0;
+  }
+  return has_size;
+}
+
 Result<std::string> find_problem(const InputSection& section) {
   const auto side_is_wrong = [](std::int64_t side) { return side < 1 || side > limits::kImageSideMax; };
   if (section.follow) {
@@ -188,7 +201,8 @@ Result<InputSection> read_input_section(const YamlNode& node) {
   TIDELINE_TRY(section.decode, read_word(decode, kDecodes, DecodeMode::kFull));
   if (section.decode == DecodeMode::kScaled && section.encoding == ImageEncoding::kPng)
     return decode.error("only a JPEG can be decoded at a smaller size, but `encoding` is png");
-  const YamlNode size = map.required("size");
+  TIDELINE_TRY(const bool states_size, read_from_model(map.optional(kFromModelKey)));
+  const YamlNode size = states_size ? map.optional("size") : map.required("size");
   TIDELINE_TRY(section.resize, read_word(map.optional("resize"), kResizes, ResizeMode::kStretch));
   if (const YamlNode crop = map.optional("crop"); crop.present()) {
     TIDELINE_TRY(section.crop, crop.number());
@@ -211,7 +225,10 @@ Result<InputSection> read_input_section(const YamlNode& node) {
   section.batch = static_cast<std::uint32_t>(pictures);
   TIDELINE_CHECK_OK(map.finish());
 
-  TIDELINE_CHECK_OK(read_size(size, section));
+  if (size.present())
+    TIDELINE_CHECK_OK(read_size(size, section));
+  else
+    section.width = section.height = 1;
   TIDELINE_TRY(const std::string problem, find_problem(section));
   if (!problem.empty()) return node.error(problem);
   const std::size_t channels = section.channel_count();

@@ -109,6 +109,9 @@ enum class InputStep : std::uint8_t { kDecode = 0, kResize = 1, kNormalize = 2, 
 inline constexpr std::uint32_t kInputSteps = 3;  // of images
 std::string_view to_string(InputStep step);
 
+// Its list names settings that the loader takes from the model's files (models/stated/stated_input.h). Until then `size` is 1
+// x 1.
+inline constexpr const char* kFromModelKey = "from_model";
 Result<InputSection> read_input_section(const YamlNode& node);
 // The same section as one JSON object, for the segment container, and back (hostile-safe).
 std::string write_input_section(const InputSection& section);

@@ -9,6 +9,8 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/yaml_edit/yaml_edit.h"
+#include "models/load/configured.h"
 #include "models/model/hub_layout.h"
 #include "models/model/model_config.h"
 
@@ -39,11 +41,28 @@ Status rename_file(std::string& yaml, const std::string& name, std::size_t index
   return Error{ErrorCode::kUnsupported, fmt::format("copy {} by hand, and adapt the path '{}'", name, printable(old))};
 }
 
+// A derived model has the original's metadata, but may lie apart from the hub's files.
+Result<std::string> text_for_folder(const std::string& model, const std::string& from, const std::string& to) {
+  std::error_code ignored;
+  const HubFiles hub = read_hub_files(model);
+  if (hub.names().empty() || std::filesystem::equivalent(hub_config_folder(model) / ".", hub_config_folder(to) / ".", ignored))
+    return read_file(from, limits::kYamlFileBytesMax);
+  TIDELINE_TRY(const Configured configured, configure({.model = model, .config = from}));
+  if (hub.labels.empty() || !configured.output || configured.lists_labels || configured.output->labels.empty())
+    return configured.text;
+  std::string yaml = configured.text;
+  if (!configured.output->renamed.empty()) {
+    TIDELINE_TRY(yaml, edit_yaml(yaml, from, {"output", "rename"}, std::nullopt));
+  }
+  const nlohmann::json labels = configured.output->labels;
+  return edit_yaml(yaml, from, {"output", "labels"}, labels.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+}
+
 }  // namespace
 
-Status copy_config(const std::string& from, const std::string& to) {
+Status copy_config(const std::string& model, const std::string& from, const std::string& to) {
   namespace fs = std::filesystem;
-  TIDELINE_TRY(const std::string original, read_file(from, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(const std::string original, text_for_folder(model, from, to));
   std::string yaml = without_variants(original);
   TIDELINE_TRY(const std::vector<std::string> files, files_named_in(yaml, from));
   std::error_code ignored;

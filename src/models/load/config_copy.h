@@ -8,6 +8,6 @@
 namespace tideline {
 
 // Copies the file without its `variants`; the files that it names stay the same. Never replaces a file with other content.
-Status copy_config(const std::string& from, const std::string& to);
+Status copy_config(const std::string& model, const std::string& from, const std::string& to);
 
 }  // namespace tideline

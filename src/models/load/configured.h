@@ -31,7 +31,7 @@ struct Configured {
   std::vector<ConstantSection> constants = {};
   std::optional<NoiseSection> noise = {};
   std::vector<ResultSection> results = {};
-  std::string text = {};               // of model.yaml
+  std::string text = {};               // of model.yaml, with the values of its `from_model` if a model was named
   std::optional<Sha256> weights = {};  // its `model_sha256`
   bool lists_labels = false;
 
@@ -41,7 +41,8 @@ struct Configured {
   std::vector<std::string> fixed_inputs() const;
   ModelOptions model_options() const;
 };
-Result<Configured> configure(const ModelArguments& arguments);
+// `onnx`: the model, if it is in memory.
+Result<Configured> configure(const ModelArguments& arguments, std::string_view onnx = {});
 
 ModelVersion version_of(const ModelArguments& arguments, const Configured& configured, const Sha256& weights,
                         const ClassNames& names);

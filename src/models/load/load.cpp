@@ -41,6 +41,7 @@
 #include "models/model/streamed.h"
 #include "models/output/labels.h"
 #include "models/signal/signal_steps.h"
+#include "models/stated/stated_input.h"
 
 namespace tideline {
 namespace {
@@ -274,6 +275,21 @@ Status read_labels(const std::string& config, OutputSection& output) {
   return {};
 }
 
+HubFiles hub_files_of(const ModelArguments& arguments) {
+  const std::string& model = arguments.original.empty() ? arguments.model : arguments.original;
+  return model.empty() ? HubFiles() : read_hub_files(model);
+}
+
+Result<std::string> completed_text(const ModelArguments& arguments, const std::string& yaml, std::string_view onnx) {
+  const std::string name(source_name(arguments.config));
+  if (onnx.empty() && arguments.model == kStandardInput)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("{} has `from_model`: give the model as a file", printable(name, 400))};
+  const auto outline = onnx.empty() ? read_outline(arguments.model) : parse_outline(onnx);
+  // Loading the model says better what is wrong with it.
+  if (!outline) return yaml;
+  return with_stated_input(yaml, name, stated_input(*outline, stated_by(*outline, hub_files_of(arguments))));
+}
+
 // For callers that do not load the model. Loading decides again, by the weights that it has read, and reports any mistake.
 void take_stated_names(const ModelArguments& arguments, Configured& configured) {
   std::error_code ignored;
@@ -282,7 +298,7 @@ void take_stated_names(const ModelArguments& arguments, Configured& configured) 
     return;
   const auto outline = read_outline(arguments.model);
   if (!outline) return;
-  auto names = class_names_of(*configured.output, stated_by(*outline, read_hub_files(arguments.model)), kUnknownDim, {});
+  auto names = class_names_of(*configured.output, stated_by(*outline, hub_files_of(arguments)), kUnknownDim, {});
   if (names) configured.output->labels = std::move(names->labels);
 }
 
@@ -293,14 +309,13 @@ Result<ClassNames> settle_class_names(const Model& model, const Chain& chain, co
   OutputSection output = *configured.output;
   if (!has_classes(output.steps) || !arguments.needs_labels) return ClassNames{.labels = std::move(output.labels)};
   if (!configured.lists_labels) output.labels.clear();
-  const StatedModel stated = own.empty()
-                                 ? stated_by(outline_of(model), read_hub_files(arguments.model), file_facts(model).classes)
-                                 : stated_by({}, {}, own);
+  const StatedModel stated =
+      own.empty() ? stated_by(outline_of(model), hub_files_of(arguments), file_facts(model).classes) : stated_by({}, {}, own);
   // The list is the full model's, with which check_variant() compares a variant.
   const bool is_for_these =
-      !arguments.variant.empty() || (configured.weights && configured.lists_labels &&
-                                     has_measured_weights(*configured.weights, model.sha256(), arguments.model));
-  if (!arguments.variant.empty() && stated.labels.empty()) output.renamed.clear();
+      !arguments.original.empty() || (configured.weights && configured.lists_labels &&
+                                      has_measured_weights(*configured.weights, model.sha256(), arguments.model));
+  if (!arguments.original.empty() && stated.labels.empty()) output.renamed.clear();
   return class_names_of(output, stated, class_count_of(chain),
                         {std::string(source_name(arguments.config)), configured.text, model.sha256(), is_for_these});
 }
@@ -351,11 +366,15 @@ ModelOptions Configured::model_options() const {
           .noise = noise};
 }
 
-Result<Configured> configure(const ModelArguments& arguments) {
+Result<Configured> configure(const ModelArguments& arguments, std::string_view onnx) {
   Configured configured;
   if (!arguments.config.empty()) {
     TIDELINE_TRY(configured.text, read_source(arguments.config, limits::kYamlFileBytesMax));
     TIDELINE_TRY(ModelConfig config, parse_model_config(configured.text, source_name(arguments.config)));
+    if (!taken_from_model(configured.text).empty() && (!onnx.empty() || !arguments.model.empty())) {
+      TIDELINE_TRY(configured.text, completed_text(arguments, configured.text, onnx));
+      TIDELINE_TRY(config, parse_model_config(configured.text, source_name(arguments.config)));
+    }
     configured.weights = config.weights;
     configured.section = std::move(config.input);
     configured.signal = std::move(config.signal);
@@ -418,6 +437,8 @@ enum class ConstantSizes : std::uint8_t { kOfRequest, kOne };
 
 Result<LoadedModel> load(Model model, Configured configured, const ModelArguments& arguments, const Control& control,
                          ConstantSizes constants = ConstantSizes::kOfRequest) {
+  if (!taken_from_model(configured.text).empty())
+    return Error{ErrorCode::kOverloaded, "the model's file changed while it was read; try again"};
   std::optional<InputSection> section = std::move(configured.section);
   // Reading a large model takes seconds.
   TIDELINE_CHECK_OK(control.check());
@@ -563,6 +584,10 @@ std::vector<TensorView> LoadedModel::sample_views() const {
 }
 
 Result<LoadedModel> load_model(const ModelArguments& arguments, const Control& control) {
+  if (arguments.model == kStandardInput) {
+    TIDELINE_TRY(const std::string onnx, read_source(arguments.model, limits::kModelFileBytesMax));
+    return load_model_bytes(onnx, source_name(arguments.model), arguments, control);
+  }
   TIDELINE_TRY(Configured configured, configure(arguments));
   return load_configured(std::move(configured), arguments, control);
 }
@@ -587,7 +612,8 @@ Result<LoadedModel> load_model_bytes(std::string_view onnx, std::string_view nam
                                      const Control& control) {
   ModelArguments without_file = arguments;
   without_file.model = "-";
-  TIDELINE_TRY(Configured configured, configure(without_file));
+  if (arguments.original.empty() && arguments.model != "-") without_file.original = arguments.model;
+  TIDELINE_TRY(Configured configured, configure(without_file, onnx));
   control.report({kReading, 0, kReadingSteps, ""});
   TIDELINE_TRY(Model model, Model::parse(onnx, name, "", configured.model_options()));
   return load(std::move(model), std::move(configured), without_file, control);

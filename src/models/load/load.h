@@ -46,6 +46,8 @@ struct ModelArguments {
   // Also cut inside the groups of a quantised model, as releases before 0.5.0 did (models/model/quantised_groups.h).
   bool is_ungrouped = false;
   bool has_threads = false;  // The user has given `threads`.
+  // The file from which `model` was derived, beside which the hub's files lie; empty: `model` itself.
+  std::string original = {};
 };
 
 // An early output that model.yaml names, and the blocks up to it.
@@ -101,7 +103,7 @@ struct LoadedModel {
 // Loads the model, runs it once to learn its shapes, and cuts it. With an input section the sample image comes from
 // `arguments.input`: without one kInvalidArgument says so.
 Result<LoadedModel> load_model(const ModelArguments& arguments, const Control& control);
-// The same for a model in memory; `arguments.model` is not looked at, and external data is refused.
+// The same for a model in memory; `arguments.model` is at most its original, and external data is refused.
 Result<LoadedModel> load_model_bytes(std::string_view onnx, std::string_view name, const ModelArguments& arguments,
                                      const Control& control);
 

@@ -42,6 +42,7 @@ std::string interface_difference(const Graph& full, const Graph& variant, bool o
 }  // namespace
 
 ModelArguments variant_arguments(ModelArguments arguments, const std::string& name, const std::string& file) {
+  if (arguments.original.empty()) arguments.original = arguments.model;
   arguments.model = file;
   arguments.variant = name;
   return arguments;

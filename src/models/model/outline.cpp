@@ -42,6 +42,11 @@ Result<ModelOutline> read_outline(const std::string& path) {
   return outline_of_proto(proto);
 }
 
+Result<ModelOutline> parse_outline(std::string_view onnx) {
+  TIDELINE_TRY(const onnx::ModelProto proto, parse_without_weights(ByteSource(onnx)));
+  return outline_of_proto(proto);
+}
+
 ModelOutline outline_of(const Model& model) { return outline_of_proto(model.impl().proto); }
 
 }  // namespace tideline

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/hash.h"
@@ -24,6 +25,7 @@ struct ModelOutline {
 };
 
 Result<ModelOutline> read_outline(const std::string& path);
+Result<ModelOutline> parse_outline(std::string_view onnx);
 // With the shapes and outputs that loading has chosen.
 ModelOutline outline_of(const Model& model);
 

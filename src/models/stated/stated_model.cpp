@@ -27,7 +27,7 @@ void take_stated_labels(StatedModel& stated, std::vector<std::string> labels, st
 
 void drop_hub_files(StatedModel& stated, std::string_view maker) {
   if (!stated.hub.names().empty())
-    stated.notes.push_back(unused_files_note(stated.hub, fmt::format("the model's own metadata is that of {}", maker)));
+    stated.notes.push_back(foreign_files_note(stated.hub, fmt::format("the model's own metadata is that of {}", maker)));
   stated.hub = {};
 }
 
@@ -80,7 +80,7 @@ bool has_ultralytics_metadata(const Metadata& metadata) {
          (!entry_of(metadata, "names").empty() && !entry_of(metadata, "stride").empty());
 }
 
-std::string unused_files_note(const HubFiles& hub, std::string_view why) {
+std::string foreign_files_note(const HubFiles& hub, std::string_view why) {
   return fmt::format("{} beside the model: not used, because {}", hub.names(), why);
 }
 

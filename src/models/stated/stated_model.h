@@ -27,6 +27,6 @@ StatedModel stated_by(const ModelOutline& outline, HubFiles hub, const std::vect
 
 bool has_ultralytics_metadata(const decltype(ModelOutline::metadata)& metadata);
 // The note for files beside a model that are not used.
-std::string unused_files_note(const HubFiles& hub, std::string_view why);
+std::string foreign_files_note(const HubFiles& hub, std::string_view why);
 
 }  // namespace tideline

@@ -67,6 +67,7 @@ struct FleetModel {
   std::string exit = {};                     // at which all its tasks stop; empty: none
   std::uint32_t feature_cut = 0;             // its first_feature_cut(), once it is loaded
   SharedList<std::string> block_names = {};  // once it is loaded
+  std::string original = {};                 // of a variant: the full model's file
   bool operator==(const FleetModel&) const = default;
 };
 

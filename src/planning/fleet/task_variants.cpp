@@ -14,7 +14,7 @@ void add_variant(Fleet& fleet, std::size_t model, const std::string& name, std::
   FleetModel variant = fleet.models[model];
   // No model of the file can have this name.
   variant.name += "/" + name;
-  variant.file = std::move(file);
+  variant.original = std::exchange(variant.file, std::move(file));
   // Its tasks read their frames through the full model.
   variant.is_live = false;
   variant.accuracy = accuracy;
