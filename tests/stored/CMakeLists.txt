@@ -15,6 +15,7 @@ tideline_python_test(stored_sensor_model_test sensor_model_sample_test.py LABEL 
 tideline_python_test(stored_fetched_model_test fetched_model_sample_test.py LABEL compat)
 if(TIDELINE_CAMERAS)
   tideline_python_test(stored_edited_site_test edited_site_sample_test.py LABEL compat)
+  tideline_python_test(stored_model_versions_test model_versions_sample_test.py LABEL compat)
   tideline_python_test(stored_node_alarms_test node_alarms_sample_test.py LABEL compat)
   tideline_python_test(stored_node_budget_test node_budget_sample_test.py LABEL compat)
   tideline_python_test(stored_whole_site_test whole_site_sample_test.py LABEL compat)

@@ -7,6 +7,7 @@
 
 #include "control/api/private_task.h"
 #include "core/base/error_reason.h"
+#include "core/base/text.h"
 #include "models/load/measured_weights.h"
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
@@ -106,6 +107,10 @@ Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const Loaded
   if (loaded.chain.noise || (task.min_accuracy && !task.max_loss))
     TIDELINE_CHECK_OK(
         check_measured_weights(model.config, loaded.chain.noise ? "noise" : "accuracy", loaded.chain.model_sha256, model.file));
+  for (const std::string& name : task.classes)
+    if (name.find_first_not_of("0123456789") != std::string::npos && std::ranges::count(loaded.labels, name) == 0)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("task '{}': its model has no class '{}'", task.name, printable(name))};
   const bool has_data = task.frames.kind != FrameOrigin::Kind::kModel || !model.input.empty() || model.is_live;
   const Status checked = has_data && task.devices.empty() ? check_real_inputs(loaded) : Status();
   return checked ? checked : with_context(checked.error(), fmt::format("task '{}'", task.name));

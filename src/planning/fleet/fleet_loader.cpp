@@ -19,6 +19,7 @@
 #include "models/load/configured.h"
 #include "models/load/inputs.h"
 #include "models/model/model_config.h"
+#include "models/model/outline.h"
 #include "models/model/trackable.h"
 #include "planning/fleet/arrival_history.h"
 #include "planning/fleet/fleet.h"
@@ -49,6 +50,8 @@ Status check_task_classes(const Fleet& fleet, const FleetTask& task) {
     return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}': `classes` needs boxes, but the model '{}' {}", task.name,
                                                           model.name, model.untrackable)};
   const std::vector<std::string> labels = configured_classes(model);
+  // It is damaged, or still on the hub. check_task_inputs() knows its names.
+  if (labels.empty() && !read_outline(model.file)) return {};
   const std::vector<std::string_view> known(labels.begin(), labels.end());
   for (const std::string& name : task.classes)
     if ((name.empty() || name.find_first_not_of("0123456789") != std::string::npos) && std::ranges::count(known, name) == 0)
