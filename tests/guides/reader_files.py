@@ -53,8 +53,11 @@ def write_detector(path, size=SIZE):
     path.write_bytes(model.SerializeToString())
 
 
-def yolox(cells=-1):
-    """Returns a model with the layout of YOLOX. Red is a person. With 400 `cells`, it runs only at its own size."""
+def yolox(cells=-1, head=""):
+    """Returns a model with the layout of YOLOX. Red is a person. With 400 `cells`, it runs only at its own size.
+
+    `head` names its convolution.
+    """
     weights = numpy.zeros((85, 3, 1, 1), numpy.float32)
     weights[4, :, 0, 0] = 0, -0.95 / 255, 0.95 / 255  # blue, green, red
     bias = numpy.zeros(85, numpy.float32)
@@ -67,6 +70,7 @@ def yolox(cells=-1):
             rows = Transpose<perm = [0, 2, 1]>(columns)  zeros = Sub(rows, rows)  finer = Tile(zeros, repeats)
             output = Concat<axis = 1>(finer, rows) }""".replace("CELLS", str(cells)))
     model.graph.initializer.extend([numpy_helper.from_array(weights, "weights"), numpy_helper.from_array(bias, "bias")])
+    model.graph.node[1].name = head
     return model.SerializeToString()
 
 
@@ -118,7 +122,7 @@ def ffmpeg(path, *arguments):
 
 # How to make each file that a guide's first command expects.
 WRITERS = fashion_files.WRITERS | {
-    "yolox_nano.onnx": lambda path: path.write_bytes(yolox()),
+    "yolox_nano.onnx": lambda path: path.write_bytes(yolox(head="/head/obj_preds.0/Conv")),
     "photo.jpg": write_photo,
     "room.mp4": write_yard,
     "vtest.avi": write_yard,
