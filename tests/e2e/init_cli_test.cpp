@@ -64,10 +64,10 @@ TEST_F(Init, AGuessedNormalisationGivesNoResults) {
   const std::string arguments = path("door.onnx") + " --input " + path("photo.jpg");
   const Outcome refused = run("run " + arguments + " -n 1");
   EXPECT_EQ(refused.exit_code, 3);
-  EXPECT_THAT(refused.err, HasSubstr("tideline init " + path("door.onnx") + " --data DIR"));
+  EXPECT_THAT(refused.err, HasSubstr("tideline init '" + path("door.onnx") + "' --data DIR"));
   EXPECT_EQ(run("inspect " + arguments).exit_code, 0);
   EXPECT_EQ(run("profile " + arguments + " --time 0.1 --out " + path("door.json")).exit_code, 0);
-  EXPECT_EQ(run("plan " + arguments + " --profile " + path("door.json") + " --bandwidth 5Mbit/s").exit_code, 0);
+  EXPECT_EQ(run("plan " + arguments + " --profile-time 0.1 --bandwidth 5Mbit/s").exit_code, 0);
   EXPECT_THAT(run("init " + path("door.onnx")).err, HasSubstr("`mean` and `std` are a guess"));
   EXPECT_EQ(run("run " + arguments + " -n 1").exit_code, 0);
 }
