@@ -224,7 +224,8 @@ class SiteEditor {
   Status retire_companions() {
     for (const auto& [model, original] : imported_.copies) {
       if (!model.ends_with(".onnx")) continue;
-      std::vector<std::string> names{hub_config_folder(model) / kHubConfigFile, hub_config_folder(model) / kHubProcessorFile};
+      std::vector<std::string> names;
+      for (const char* stating : kHubStatingFiles) names.push_back(hub_config_folder(model) / stating);
       for (const char* extension : {".yaml", ".leakage.json", ".readings", ".onnx.origin"})
         names.push_back(fs::path(model).replace_extension(extension));
       for (const std::string& name : names) {

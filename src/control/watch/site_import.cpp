@@ -92,7 +92,7 @@ Status Import::copy_model(const fs::path& file, const fs::path& name) {
   if (peek_private_file(file.string())) return {};
   TIDELINE_TRY(const std::vector<DataFile> weights, data_files(file.string()));
   for (const DataFile& each : weights) copies[(name.parent_path() / each.name).lexically_normal().string()] = each.path;
-  for (const char* stated : {kHubConfigFile, kHubProcessorFile})
+  for (const char* stated : kHubStatingFiles)
     if (std::error_code ignored; fs::exists(hub_config_folder(file) / stated, ignored))
       copies[(hub_config_folder(name) / stated).string()] = (hub_config_folder(file) / stated).string();
   if (read_hub_origin(file.string())) copies[hub_origin_file(name.string())] = hub_origin_file(file.string());

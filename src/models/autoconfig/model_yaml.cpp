@@ -9,6 +9,7 @@
 #include "core/base/text.h"
 #include "models/autoconfig/reading.h"
 #include "models/load/class_names.h"
+#include "models/stated/alphabet.h"
 #include "models/stated/stated_input.h"
 
 namespace tideline {
@@ -291,6 +292,8 @@ class YamlPage {
     if (output.labels == stated_.labels && has_classes(output.steps))
       return wrap("  # ", fmt::format("The {} class names are read from {} at each load. To change one: rename: {{{}: my name}}",
                                       output.labels.size(), stated_.labels_from, printable(word(output.labels.front()))));
+    if (output.labels == stated_alphabet(stated_.hub))
+      return wrap("  # ", "The characters are read from vocab.json at each load.");
     remark("labels", "  ");
     std::string line = "  labels: [";
     for (std::size_t i = 0; i < output.labels.size(); ++i) {

@@ -16,6 +16,7 @@
 #include "core/tensor/npy.h"
 #include "models/signal/signal_steps.h"
 #include "models/signal/wav.h"
+#include "models/stated/alphabet.h"
 
 namespace tideline {
 namespace {
@@ -237,9 +238,7 @@ std::optional<OutputGuess> guess_transcript(const std::vector<Tensor>& outputs, 
   const DeclaredOutput* const declared = clues.output(outputs.front().spec.name);
   if (declared == nullptr || declared->maker != "Softmax") guess.section.steps.push_back({.kind = OutputKind::kSoftmax});
   guess.section.steps.push_back({.kind = OutputKind::kCtc, .background = blank == 0 ? Background::kFirst : Background::kLast});
-  guess.section.labels = hub.tokens;
-  guess.section.labels.erase(guess.section.labels.begin() + blank);
-  std::ranges::replace(guess.section.labels, std::string("|"), std::string(" "));
+  guess.section.labels = stated_alphabet(hub);
   return guess;
 }
 

@@ -41,6 +41,7 @@
 #include "models/model/streamed.h"
 #include "models/output/labels.h"
 #include "models/signal/signal_steps.h"
+#include "models/stated/alphabet.h"
 #include "models/stated/stated_input.h"
 
 namespace tideline {
@@ -302,6 +303,14 @@ void take_stated_names(const ModelArguments& arguments, Configured& configured) 
   if (names) configured.output->labels = std::move(names->labels);
 }
 
+ListOrigin origin_of_list(const Model& model, const ModelArguments& arguments, const Configured& configured) {
+  // A derived model has the list of its original, with which check_variant() compares it.
+  const bool is_for_these =
+      !arguments.original.empty() || (configured.weights && configured.lists_labels &&
+                                      has_measured_weights(*configured.weights, model.sha256(), arguments.model));
+  return {std::string(source_name(arguments.config)), configured.text, model.sha256(), is_for_these};
+}
+
 // `own`: the classes of the model's own label.
 Result<ClassNames> settle_class_names(const Model& model, const Chain& chain, const ModelArguments& arguments,
                                       const Configured& configured, const std::vector<std::string>& own) {
@@ -311,13 +320,16 @@ Result<ClassNames> settle_class_names(const Model& model, const Chain& chain, co
   if (!configured.lists_labels) output.labels.clear();
   const StatedModel stated =
       own.empty() ? stated_by(outline_of(model), hub_files_of(arguments), file_facts(model).classes) : stated_by({}, {}, own);
-  // The list is the full model's, with which check_variant() compares a variant.
-  const bool is_for_these =
-      !arguments.original.empty() || (configured.weights && configured.lists_labels &&
-                                      has_measured_weights(*configured.weights, model.sha256(), arguments.model));
   if (!arguments.original.empty() && stated.labels.empty()) output.renamed.clear();
-  return class_names_of(output, stated, class_count_of(chain),
-                        {std::string(source_name(arguments.config)), configured.text, model.sha256(), is_for_these});
+  return class_names_of(output, stated, class_count_of(chain), origin_of_list(model, arguments, configured));
+}
+
+Status settle_alphabet(const Model& model, const ModelArguments& arguments, Configured& configured) {
+  const StatedModel stated{.labels = stated_alphabet(hub_files_of(arguments)), .labels_from = "vocab.json beside the model"};
+  TIDELINE_TRY(ClassNames names,
+               class_names_of(*configured.output, stated, kUnknownDim, origin_of_list(model, arguments, configured)));
+  configured.output->labels = std::move(names.labels);
+  return {};
 }
 
 Status configure_variants(const ModelArguments& arguments, std::vector<VariantSection> variants, Configured& configured) {
@@ -508,8 +520,10 @@ Result<LoadedModel> load(Model model, Configured configured, const ModelArgument
     TIDELINE_TRY(chain, open_chain(model.graph(), std::move(chain)));
   }
   TIDELINE_CHECK_OK(check_defaults_obey_noise(model.graph(), chain, arguments, fixed));
-  if (is_recogniser(chain.output_steps) && arguments.needs_labels)
+  if (is_recogniser(chain.output_steps) && arguments.needs_labels) {
+    TIDELINE_CHECK_OK(settle_alphabet(model, arguments, configured));
     TIDELINE_CHECK_OK(settle_characters(model, chain, configured.output->labels));
+  }
   TIDELINE_TRY(ClassNames names, settle_class_names(model, chain, arguments, configured, own_classes));
   TIDELINE_TRY(std::string labels_note, check_labels(chain, names.labels));
   if (labels_note.empty()) labels_note = names.note;

@@ -42,7 +42,7 @@ std::optional<ModelConfig> readable_config(const std::string& path) {
 void add_own_files(const std::string& model, const std::string& config, const std::optional<ModelConfig>& settings,
                    FileList& files) {
   add_weight_files(model, files);
-  for (const char* name : {kHubConfigFile, kHubProcessorFile}) files.push_back(hub_config_folder(model) / name);
+  for (const char* name : kHubStatingFiles) files.push_back(hub_config_folder(model) / name);
   if (!config.empty()) files.push_back(config);
   if (settings && settings->output && !settings->output->labels_file.empty())
     files.push_back(std::filesystem::path(config).parent_path() / settings->output->labels_file);

@@ -2,6 +2,7 @@
 // models/hub downloads them. Pure.
 #pragma once
 
+#include <array>
 #include <filesystem>
 #include <string_view>
 
@@ -11,6 +12,7 @@ inline constexpr std::string_view kHubPrefix = "hf:";
 inline constexpr const char* kHubConfigFile = "config.json";
 inline constexpr const char* kHubProcessorFile = "preprocessor_config.json";
 inline constexpr const char* kHubVocabularyFile = "vocab.json";
+inline constexpr std::array kHubStatingFiles{kHubConfigFile, kHubProcessorFile, kHubVocabularyFile};
 
 // The model's folder, or the one above if that is named `onnx`.
 inline std::filesystem::path hub_config_folder(const std::filesystem::path& model) {
