@@ -87,6 +87,7 @@ class ServiceGuide(unittest.TestCase):
         guest.write("/etc/systemd/system/camera.service", CAMERA_UNIT)
         guest.run("""useradd --create-home --groups systemd-journal owner
                      echo 'owner ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/owner
+                     chmod 700 /home/owner
                      chmod 755 /mnt
                      cp /mnt/tideline_*.deb /mnt/detector.onnx /home/owner
                      cp /mnt/door.jpg /srv
@@ -173,7 +174,7 @@ class ServiceGuide(unittest.TestCase):
         self.expect_event("porch")
 
     def invite_a_machine(self):
-        printed = self.type(block(GUIDE, "fleet invite"))
+        printed = self.type(block(GUIDE, f"fleet invite {SITE}"))
         options = re.search(r"tideline node (.*) --token-file -$", printed, re.M)[1]
         token = re.search(r"tljoin\S+", printed)[0]
         self.type(f"echo {token} | sudo tee {quoted(f'/var/lib/{NODE}/token')}")
