@@ -193,6 +193,7 @@ class Fleet(Updates):
         self.tideline("fleet reload fleet.yaml", exit_code=3)
         self.restart()
         self.assertIn("model 'm' runs in its previous version", self.fleet.output)
+        self.assertRegex(self.tideline("fleet status fleet.yaml").stdout, rf"edited +m.onnx;[\s\S]*m is version {version}")
         self.assertEqual(self.wait_for_result(FIRST, "m"), version)
         newer = self.wait_for_result(SWAPPED, "other")
         self.put("m.onnx", exported(swapped=True))

@@ -357,6 +357,10 @@ void print_status(const StatusJson& status) {
   if (const auto networks = status.value("open_to", std::vector<std::string>()); !networks.empty())
     fmt::print("open to     {}, without encryption or credentials\n",
                printable(fmt::format("{}", fmt::join(networks, ", ")), 400));
+  std::set<std::pair<std::string, std::string>> versions;
+  for (const StatusJson& task : status["tasks"]) versions.emplace(task.value("model", ""), task.value("model_hash", ""));
+  for (const auto& [model, hash] : versions)
+    if (!hash.empty()) fmt::print("model       {} is version {}\n", printable(model), printable(hash));
   print_planned_power(status.value("power", StatusJson::array()));
   print_monthly_use(status);
   print_certificates(status);

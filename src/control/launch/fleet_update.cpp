@@ -124,6 +124,10 @@ class Trials {
       const Found& found = found_.at(model.name);
       if (held_back.contains(model.name)) {
         TIDELINE_CHECK_OK(check_kept_version(*found.kept, models[m].version));
+        // No file has this stamp, so the status shows it as edited.
+        auto files = std::make_shared<SiteFiles>(setup.files ? *setup.files : SiteFiles());
+        files->push_back({found.files.front(), "refused", ""});
+        setup.files = std::move(files);
         continue;
       }
       if (stamp_of_files(found.files) != found.stamp)
