@@ -211,7 +211,7 @@ class Fleet(Updates):
         self.cluster([self.new_node("gateway").start()], slowdown=200)
         self.start({"m": {"source": "gateway"}}, cluster="cluster.yaml")
         version = self.wait_for_result(FIRST)
-        self.put("m.onnx", exported(swapped=True, slower=48))
+        self.put("m.onnx", exported(swapped=True, slower=128))
         self.assertIn("task 'm' no longer fits", self.tideline("fleet reload fleet.yaml", exit_code=4).stderr)
         self.restart()
         self.assertEqual(self.wait_for_result(FIRST), version)
