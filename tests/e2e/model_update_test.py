@@ -106,9 +106,11 @@ class Run(Updates):
 
     def test_a_hubs_preprocessing_and_names_are_read_at_each_load(self):
         graph = helper.make_graph(
-            [helper.make_node("GlobalAveragePool", ["pixel_values"], ["means"]), helper.make_node("Flatten", ["means"], ["logits"])],
+            [helper.make_node("Conv", ["pixel_values", "same"], ["copy"]),
+             helper.make_node("GlobalAveragePool", ["copy"], ["means"]), helper.make_node("Flatten", ["means"], ["logits"])],
             "colours", [helper.make_tensor_value_info("pixel_values", onnx.TensorProto.FLOAT, [1, 3, 32, 32])],
-            [helper.make_tensor_value_info("logits", onnx.TensorProto.FLOAT, [1, 3])])
+            [helper.make_tensor_value_info("logits", onnx.TensorProto.FLOAT, [1, 3])],
+            [numpy_helper.from_array(numpy.eye(3, dtype=numpy.float32)[:, :, None, None], "same")])
         self.put("m.onnx", helper.make_model(graph, ir_version=7, opset_imports=[helper.make_opsetid("", 13)]).SerializeToString())
 
         def best_class(names, mean):
@@ -121,7 +123,15 @@ class Run(Updates):
 
         # The photo is grey, so the channel with the least mean wins.
         self.assertEqual(best_class("abc", [0.1, 0.5, 0.5]), "a")
-        self.assertEqual(best_class("xyz", [0.5, 0.5, 0.1]), "z")
+        (self.folder / "photos").mkdir()
+        for number in range(8):
+            self.put(f"photos/{number}.jpg", frames.jpeg(CAMERA, 999 * number))
+        self.tideline("compress m.onnx --config m.yaml --method int8 --input photos --out small.onnx")
+        self.assertEqual(best_class("cba", [0.5, 0.5, 0.1]), "a")
+        self.assertEqual(self.events()[-1]["answer"]["classes"][0]["class"], 2)
+        self.tideline("run small.onnx --input photo.jpg -n 1 --events events.jsonl")
+        self.assertEqual([self.events()[-1]["answer"]["classes"][0][key] for key in ("class", "label")], [0, "a"])
+        self.assertEqual(self.tideline("config validate m.yaml -o json").json()["config"]["input"]["std"], "from the model's files")
         (self.folder / "preprocessor_config.json").unlink()
         self.assertIn("which do not state it", self.tideline("run m.onnx --input photo.jpg", exit_code=3).stderr)
 
@@ -163,6 +173,18 @@ class Serve(Updates):
                 self.put(name, files[name])
                 self.wait_for_log(logged)
             self.assertEqual(self.ask()[0], SWAPPED if swapped else FIRST)
+
+    def test_new_weights_wait_for_a_hubs_names(self):
+        for swapped, logged in ((False, None), (True, "wait 10 s")):
+            self.put("m.onnx", exported(swapped, names=False))
+            if logged:
+                self.wait_for_log(logged)
+            config = {"model_type": "detr", "id2label": dict(enumerate(frames.labels(swapped)))}
+            self.put("config.json", json.dumps(config).encode())
+            if not logged:
+                self.start()
+        self.wait_for_log("reloaded")
+        self.assertEqual(self.ask()[0], SWAPPED)
 
 
 class Fleet(Updates):

@@ -77,6 +77,7 @@ class Multiview(Case):
     @unittest.skipUnless(shutil.which("ffmpeg") and os.path.exists(f"{BINARY}-camera"), "needs cameras")
     def test_the_source_publishes_the_same_events_as_the_coordinator(self):
         subprocess.run("ffmpeg -v error -f lavfi -i testsrc=size=32x32:rate=2 -t 120 door.mp4".split(), cwd=self.folder, check=True)
+        self.write("ddnn.yaml", {"input": INPUT, "output": {"steps": [{"topk": {"k": 1}}], "labels": list("abcdefghij")}})
         self.write("cameras.yaml", {"door": "door.mp4"})
         self.write("sinks.yaml", {"log": {"command": "cat >> node.jsonl"}})
         self.start_nodes("--cameras", "cameras.yaml", "--sinks", "sinks.yaml")
@@ -85,6 +86,7 @@ class Multiview(Case):
         fleet = self.spawn("fleet up fleet.yaml --dashboard off --profile-time 0.1")
         published = self.events("site.jsonl", 3)
         fleet.kill()
+        self.assertIn("label", published[0]["answer"]["classes"][0])
         self.assertEqual(self.events("node.jsonl", len(published) + 4)[:len(published)], published)
 
     def events(self, name, count):

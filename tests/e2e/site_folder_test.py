@@ -447,6 +447,8 @@ class Sites(Commands):
 
         invite("--out", "first")
         invite("--out", "second")
+        self.assertEqual((self.folder / "second/revoked.pem").read_text(),
+                         (self.folder / "home/trust/authority/revoked.pem").read_text())
         self.assertEqual(valid_certificates(), 1)
         replaced, token = invite("--listen", issuer), invite("--listen", issuer)
         self.logged(watch, "(invited nodes join)")

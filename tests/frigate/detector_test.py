@@ -8,6 +8,7 @@ import unittest
 
 import numpy
 import onnx
+import onnx
 import zmq
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "metrics"))
@@ -238,10 +239,32 @@ class Detector(Case):
         lower = [(name, constant, 0.75 * score) for name, constant, score in KINDS["yolo"][1]]
         (self.folder / "yolo.onnx").write_bytes(model(lower))
         server = self.new_node("server", listen=f"{self.host}:7411").start()
+        self.wait_for("no new version", lambda: client.detect()[0, 1] < 0.9 * ROW[1])
         self.wait_for("the server is not used", lambda: samples(self.scrape())["detector_offloaded_models"])
         self.assertAlmostEqual(client.detect()[0, 1], 0.75 * ROW[1], 2)
         server.stop(signal.SIGKILL)
         self.assertAlmostEqual(client.detect()[0, 1], 0.75 * ROW[1], 2)
+
+    def test_other_classes_need_another_file_name(self):
+        def export(file, order, scale):
+            proto = onnx.load_from_string(model([(name, constant, scale * score) for name, constant, score in KINDS["yolo"][1]]))
+            onnx.helper.set_model_props(proto, {"names": str(dict(enumerate(["person", "car", "dog"][::order])))})
+            onnx.save(proto, self.models / file)
+
+        def score(file):
+            client = self.client()
+            self.assertEqual(client.handshake(file), LOADED)
+            return round(client.detect()[0, 1] / ROW[1], 2)
+
+        export("best.onnx", 1, 1)
+        detector = self.start_detector("--models", "models")
+        self.assertEqual(score("best.onnx"), 1)
+        for file in ("best.onnx", "second.onnx"):
+            export(file, -1, 0.75)
+        self.assertEqual(score("best.onnx"), 1)
+        detector.stop(signal.SIGKILL)
+        self.start_detector("--models", "models")
+        self.assertEqual([score("best.onnx"), score("second.onnx")], [1, 0.75])
 
     def test_every_request_is_answered_while_the_server_is_absent_frozen_or_dead(self):
         write_json(self.folder / "site.yaml",

@@ -78,7 +78,7 @@ class Hub(Case):
             "README.md": b"text", "model.safetensors": b"other", "onnx/model_int8.onnx": classifier(2), **CONFIGURATION,
             "onnx/model.onnx": classifier(location="./data/w #1.bin"), "onnx/data/w #1.bin": weights().tobytes()})
         self.assertIn("in green.jpg: green", self.tideline("init hf:acme/export --input green.jpg").output)
-        self.assertIn("mean: 0.25", (self.folder / "export.yaml").read_text())
+        self.assertRegex((self.folder / "export.yaml").read_text(), r"mean:[\s#]+\[0.25,")
         self.assertEqual(sorted(path.name for path in self.cache.glob("tideline/hub/acme/export/*/**/*") if path.is_file()),
                          ["config.json", "model.onnx", "model.onnx.origin", "preprocessor_config.json", "w #1.bin"])
 

@@ -63,6 +63,8 @@ def write_fleet(site, task, source):
             keys[key] = value if isinstance(value, list) else [{"file": value}]
         else:
             keys |= {key: value} | ({"tolerance": 0.01} if name == "codec" else {})
+    # A refused model would otherwise start in the version of an earlier cell.
+    shutil.rmtree(site.folder / "fleet.yaml.state.models", ignore_errors=True)
     write_json(site.folder / "fleet.yaml",
                {"version": 1, "cluster": f"{task.model}-{task.cluster}.yaml", "models": models, "tasks": [keys]})
     return "fleet.yaml"

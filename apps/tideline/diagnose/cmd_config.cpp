@@ -19,6 +19,7 @@
 #include "core/platform/source.h"
 #include "core/series/reading_keys.h"
 #include "models/model/model_config.h"
+#include "models/stated/stated_input.h"
 #include "node/streams/cameras_file.h"
 #include "node/streams/sinks_file.h"
 #include "planning/cluster/routes.h"
@@ -400,6 +401,10 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
   if (is_bare || has({"input", "output", "shapes", "exits", "gates", "results", "noise", "values", "state", "constants"})) {
     TIDELINE_TRY(const ModelConfig config, parse_model_config(text, path));
     Validated result{.kind = "model", .config = to_json(config)};
+    for (const std::string& word : taken_from_model(text))
+      if (YamlMap input = *map.optional("input").map(); !input.optional(word).present())
+        for (const std::string& key : {word, word == "mean" ? "std" : word})
+          result.config["input"][key] = "from the model's files";
     note_rest(text, path, result);
     return std::optional(std::move(result));
   }

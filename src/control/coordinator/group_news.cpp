@@ -38,6 +38,7 @@ ResultFormat format_of_group(const GroupModel& model, const LoadedModel& behind,
   format.exits.push_back(model.exits.front().output);
   format.steps = output.chain.output_steps;
   format.labels = output.labels;
+  format.hash = output.version.hash;
   format.devices = devices;
   format.is_probability.push_back(model.exits.back().has_softmax);
   for (const GatedExit& gate : gated_exits(behind))

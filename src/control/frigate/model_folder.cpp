@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "control/lifecycle/kept_version.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
@@ -75,6 +76,9 @@ Result<bool> ModelFolder::save(const std::string& name, std::string_view bytes, 
   const auto load = [&] { return Model::parse(bytes, name, ""); };
   if (const auto model = load(); !model) return model.error();
   if (const auto setup = set_up_model(load, paths.config, {}, cancel); !setup) return with_context(setup.error(), name);
+  // The client has this model's label map, whatever had the name before.
+  if (std::error_code ignored; !account_version_folder(paths.model).empty())
+    fs::remove_all(account_version_folder(paths.model), ignored);
   TIDELINE_CHECK_OK(write_private_file(paths.model, bytes));
   return true;
 }

@@ -150,13 +150,14 @@ class Trials {
   ModelNames changed() const {
     ModelNames names;
     for (const auto& [name, found] : found_)
-      if (found.can_go_back() && found.kept->stamp != found.stamp) names.insert(name);
+      if (found.kept && found.kept->stamp != found.stamp && can_stand_in(*found.kept, found.config)) names.insert(name);
     return names;
   }
 
  private:
   // A model's own files before they were loaded.
   struct Found {
+    std::string config;
     std::vector<std::string> files;
     std::string stamp;
     std::optional<KeptVersion> kept;
@@ -181,8 +182,11 @@ class Trials {
         model.file = found_.at(model.name).kept->model;
         model.config = found_.at(model.name).kept->config;
       } else if (!trial_.folder.empty() && !found_.contains(model.name)) {
-        auto files = files_of_model(model.file, model.config.empty() ? input_config_beside(model.file) : model.config);
-        found_[model.name] = {files, stamp_of_files(files), read_kept_version(kept_folder_of(trial_, model.name))};
+        const std::string config = model.config.empty() ? find_config(model.file).file : model.config;
+        const std::vector<std::string> files = files_of_model(model.file, config);
+        // A lookup that would lose the noise of another file must fail.
+        if (model.config.empty() && !find_config(model.file).noise) return;
+        found_[model.name] = {config, files, stamp_of_files(files), read_kept_version(kept_folder_of(trial_, model.name))};
       }
     });
   }

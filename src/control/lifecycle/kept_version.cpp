@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/base/json.h"
+#include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
@@ -16,6 +17,7 @@
 #include "core/platform/private_file.h"
 #include "core/platform/private_folders.h"
 #include "core/platform/state_folder.h"
+#include "models/load/config_lookup.h"
 #include "net/authority/folder.h"
 
 namespace tideline {
@@ -156,6 +158,12 @@ void keep_version(const std::string& folder, const KeptVersion& loaded, const st
   if (const Status replaced = replace_version(folder, std::move(kept), stamped); !replaced)
     log(LogLevel::kInfo, fmt::format("no copy of {} is kept for a start after a failed update: {}", printable(loaded.model, 400),
                                      printable(replaced.error().message, 400)));
+}
+
+bool can_stand_in(const KeptVersion& kept, const std::string& config) {
+  if (kept.model.empty() || !configures_noise(config)) return !kept.model.empty();
+  const auto wanted = read_file(config, limits::kYamlFileBytesMax), copy = read_file(kept.config, limits::kYamlFileBytesMax);
+  return wanted && copy && *wanted == *copy;
 }
 
 Status check_kept_version(const KeptVersion& kept, const ModelVersion& loaded) {

@@ -30,6 +30,9 @@ std::optional<KeptVersion> read_kept_version(const std::string& folder);
 // `stamped` afterwards. A failure is logged, and leaves no copy of an older version.
 void keep_version(const std::string& folder, const KeptVersion& loaded, const std::vector<std::string>& stamped);
 
+// Whether it may run in place of a model with this model.yaml: it has its files, and lacks none of the noise that is wanted now.
+bool can_stand_in(const KeptVersion& kept, const std::string& config);
+
 // kCorrupt unless `loaded`, which was read from the copies, has the weights and labels of the record.
 Status check_kept_version(const KeptVersion& kept, const ModelVersion& loaded);
 

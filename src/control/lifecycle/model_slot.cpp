@@ -112,10 +112,14 @@ Status ModelSlotBase::check_update(const OpenedModel<void>& next, const std::vec
   if (!next.too_slow.empty() && accepted_->is_in_time && (is_running || !accepted_->model.empty()))
     return Error{ErrorCode::kInfeasible, next.too_slow};
   if (next.has_labels_in_clients) {
-    if (!is_running || next.version.stated == previous.stated || next.version.stated.empty() || previous.stated.empty())
+    // A client that connects again may have kept its label map, so only another name shows that it has a new one.
+    const auto names = [](const ModelVersion& version) { return version.stated.empty() ? version.listed : version.stated; };
+    if (next.version.weights == previous.weights || names(next.version) == names(previous) || names(next.version).empty() ||
+        names(previous).empty())
       return {};
     return Error{ErrorCode::kInvalidArgument,
-                 "it has other classes than the loaded version: give its client the new label map, and restart the client"};
+                 "it has other classes than the previous version: give it another file name, and its client that name with the "
+                 "new label map"};
   }
   TIDELINE_CHECK_OK(check_successor(previous, next.version));
   const Nanos age = seen_since_ ? clock_.now() - *seen_since_ : time_since_change(files);
@@ -183,8 +187,8 @@ Status ModelSlotBase::load_untyped(const WatchedFiles& files, const Open& open) 
   retry_at_ = awaits_other_half_
                   ? *seen_since_ + kOtherHalfWait
                   : now + std::max<Nanos>(backoff_.next(), (now - began) * (is_unreachable(error) ? 0 : kRestPerAttempt));
-  const bool is_of_files = error.code != ErrorCode::kCancelled && !is_unreachable(error) && !awaits_other_half_;
-  if (is_of_files && !get_untyped() && accepted_ && !accepted_->model.empty() && accepted_->stamp != seen_)
+  const bool is_of_files = error.code != ErrorCode::kCancelled && !is_unreachable(error);
+  if (is_of_files && !get_untyped() && accepted_ && accepted_->stamp != seen_ && can_stand_in(*accepted_, files.config))
     start_kept_version(files, open);
   const MutexLock lock(mutex_);
   if (model_ && error.code != ErrorCode::kCancelled && (!failure_ || failure_->message != error.message))

@@ -36,7 +36,7 @@ struct OpenedModel {
   std::shared_ptr<Loaded> model;
   ModelVersion version;
   std::string too_slow = {};  // why it misses the service's time limit; empty: it does not
-  // Its clients name the classes by number, so the files' names must stay while it runs.
+  // Its clients name the classes by number, so the classes of a file name must stay.
   bool has_labels_in_clients = false;
 };
 

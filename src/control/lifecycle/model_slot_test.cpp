@@ -74,6 +74,16 @@ TEST_F(Slot, StartsWithTheAcceptedVersionIfTheFilesFail) {
   EXPECT_EQ(*slot_->get().value(), "second");
 }
 
+TEST_F(Slot, StartsNoVersionWithoutTheNoiseThatIsWantedNow) {
+  write("first");
+  ASSERT_TRUE(load());
+  write("bad");
+  ASSERT_TRUE(write_file_atomic(files_.config, "noise: {after: a}\n"));
+  restart();
+  EXPECT_FALSE(load());
+  EXPECT_FALSE(slot_->get());
+}
+
 TEST_F(Slot, NewWeightsWaitForLabelsThatNothingConfirms) {
   labels_ = " a";
   write("first");
@@ -82,7 +92,7 @@ TEST_F(Slot, NewWeightsWaitForLabelsThatNothingConfirms) {
   EXPECT_FALSE(load());
   restart();
   EXPECT_FALSE(load());
-  EXPECT_TRUE(slot_->awaits_other_half());
+  EXPECT_EQ(*slot_->get().value(), "first a");
   labels_ = " b";
   ASSERT_TRUE(load());
   EXPECT_EQ(*slot_->get().value(), "second b");

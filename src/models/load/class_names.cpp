@@ -15,6 +15,10 @@ namespace {
 
 using Names = std::vector<std::string>;
 
+// How `init` of the releases up to 1.3.0 has introduced a list.
+constexpr std::string_view kCopiedFromMetadata = " in the file.\n  labels: [";
+constexpr std::string_view kCopiedFromHub = "# sure: config.json beside the model.\n  labels: [";
+
 // Exporters spell the same class as "traffic light" and as "Traffic_Light".
 Names plain_spellings(Names names) {
   for (std::string& name : names) std::ranges::replace(name = lower_case(name), '_', ' ');
@@ -37,6 +41,12 @@ std::string name_at(const Names& names, std::size_t position) {
 Status compare_list(const StatedModel& stated, const ListOrigin& origin, ClassNames& names) {
   const Names listed = plain_spellings(names.listed), own = plain_spellings(names.stated);
   names.is_confirmed = origin.is_for_these || listed == own;
+  if (own.empty() && !origin.is_for_these && origin.yaml.find(kCopiedFromMetadata) != std::string_view::npos &&
+      stated.labels.empty())
+    names.note = fmt::format(
+        "the `labels` of {} were copied from a file that named its classes, and this one does not: check "
+        "their order",
+        printable(origin.config, 400));
   if (names.is_confirmed || own.empty()) return {};
   const std::optional<std::size_t> displaced = first_displaced(listed, own);
   const std::size_t at = displaced.value_or(std::ranges::mismatch(listed, own).in1 - listed.begin());
@@ -46,6 +56,14 @@ Status compare_list(const StatedModel& stated, const ListOrigin& origin, ClassNa
     return Error{ErrorCode::kInvalidArgument, fmt::format("{}: {}", difference, stale_labels_advice(origin.weights))};
   names.note = difference + "; unlike `labels`, `rename` follows the classes when the model is retrained";
   return {};
+}
+
+// Names in a file beside the model may be older or newer than its weights, as a list may.
+void count_as_list(const StatedModel& stated, const ListOrigin& origin, ClassNames& names) {
+  if (stated.has_own_labels || names.stated.empty()) return;
+  if (names.listed.empty()) names.listed = names.stated;
+  names.stated.clear();
+  names.is_confirmed = origin.is_for_these;
 }
 
 Status rename_classes(const OutputSection& output, const ListOrigin& origin, Names& labels) {
@@ -75,6 +93,7 @@ Result<ClassNames> class_names_of(const OutputSection& output, const StatedModel
   if (fits && stated.names_classes()) names.stated = stated.labels;
   if (!names.listed.empty()) {
     TIDELINE_CHECK_OK(compare_list(stated, origin, names));
+    if (names.is_confirmed) count_as_list(stated, origin, names);
     return names;
   }
   if (fits)
@@ -83,12 +102,12 @@ Result<ClassNames> class_names_of(const OutputSection& output, const StatedModel
     names.note = fmt::format("{} has {} labels, and the model {} classes: the labels are left out", stated.labels_from,
                              stated.labels.size(), classes);
   TIDELINE_CHECK_OK(rename_classes(output, origin, names.labels));
+  count_as_list(stated, origin, names);
   return names;
 }
 
 bool has_copied_labels(std::string_view yaml) {
-  return yaml.find(" in the file.\n  labels: [") != std::string_view::npos ||
-         yaml.find("# sure: config.json beside the model.\n  labels: [") != std::string_view::npos;
+  return yaml.find(kCopiedFromMetadata) != std::string_view::npos || yaml.find(kCopiedFromHub) != std::string_view::npos;
 }
 
 std::string stale_labels_advice(const Sha256& weights) {

@@ -4,7 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "core/platform/private_file.h"
 #include "net/authority/own_authority.h"
+#include "net/trust/credentials.h"
 
 namespace tideline::authority {
 namespace {
@@ -35,6 +37,9 @@ Result<trust::Identity> invite_by_folder(const Authority& own, const std::string
   TIDELINE_TRY(trust::Identity issued, own.issue({{node, trust::Role::kNode}, kManualLifetime}, out));
   TIDELINE_CHECK_OK(revoke_earlier_tokens(own, node));
   TIDELINE_CHECK_OK(revoke_predecessors(own, issued));
+  // The folder has no issuer, from which it could fetch the newer list.
+  TIDELINE_TRY(const std::string revoked, own.revocation_list_pem());
+  TIDELINE_CHECK_OK(write_private_file(file_in(out, trust::kRevokedFile), revoked));
   return issued;
 }
 

@@ -18,6 +18,7 @@ Result<LoadedModel> load_group_output(const GroupModel& model, const std::string
   if (!config.empty()) {
     TIDELINE_TRY(Configured given, configure({.config = config}));
     told.output = std::move(given.output);
+    told.lists_labels = given.lists_labels;
   }
   if (!told.output) told.output.emplace();
   told.output->tensors.clear();
@@ -29,7 +30,10 @@ Result<LoadedModel> load_group_output(const GroupModel& model, const std::string
   const std::string file = folder.path() + "/answer.onnx";
   const std::int64_t classes = model.parts.devices.front().scores.shape.back();
   TIDELINE_CHECK_OK(write_file_atomic(file, copy_model({"probabilities", DType::kFloat32, {1, classes}}, "answer")));
-  return load_configured(std::move(told), {.model = file}, control);
+  TIDELINE_TRY(LoadedModel loaded, load_configured(std::move(told), {.model = file}, control));
+  // It has none of the group's weights.
+  loaded.version = {};
+  return loaded;
 }
 
 Result<std::vector<Tensor>> group_outputs(const std::vector<OutputStep>& steps, const std::vector<double>& probabilities) {
