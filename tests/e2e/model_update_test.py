@@ -129,6 +129,8 @@ class Run(Updates):
         self.tideline("compress m.onnx --config m.yaml --method int8 --input photos --out small.onnx")
         self.assertEqual(best_class("cba", [0.5, 0.5, 0.1]), "a")
         self.assertEqual(self.events()[-1]["answer"]["classes"][0]["class"], 2)
+        self.tideline("init small.onnx --force --out again.yaml")
+        self.assertIn("read from `class_names` in the file", (self.folder / "again.yaml").read_text())
         self.tideline("run small.onnx --input photo.jpg -n 1 --events events.jsonl")
         self.assertEqual([self.events()[-1]["answer"]["classes"][0][key] for key in ("class", "label")], [0, "a"])
         self.assertEqual(self.tideline("config validate m.yaml -o json").json()["config"]["input"]["std"], "from the model's files")

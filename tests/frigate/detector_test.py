@@ -8,7 +8,6 @@ import unittest
 
 import numpy
 import onnx
-import onnx
 import zmq
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "metrics"))

@@ -56,7 +56,7 @@ Status check_outputs(const CompressArguments& arguments) {
 void write_config_beside(const Context& context, const CompressArguments& arguments) {
   if (arguments.model.config.empty()) return;
   const std::string path = std::filesystem::path(arguments.out).replace_extension(".yaml").string();
-  if (const Status copied = copy_config(arguments.model.model, arguments.model.config, arguments.out, path); !copied)
+  if (const Status copied = copy_config(arguments.model.model, arguments.model.config, path); !copied)
     fmt::print(stderr, "tideline: no model.yaml was written: {}\n", printable(copied.error().message, kMessageBytesMax));
   else if (!context.quiet)
     fmt::print(stderr, "wrote {}\n", printable(path, 400));

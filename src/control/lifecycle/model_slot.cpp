@@ -41,6 +41,18 @@ Nanos time_since_change(const std::vector<std::string>& files) {
   return std::max<Nanos>(Nanos(0), std::chrono::system_clock::now() - std::chrono::system_clock::from_time_t(latest));
 }
 
+// Whether some of the model's files differ from `stamp` and others do not. Its model.yaml and its sample hold the user's choices,
+// and so change on their own. `files`: as watched() lists them.
+bool is_partly_replaced(const std::vector<std::string>& files, const std::string& stamp) {
+  const std::vector<std::string> before = split(stamp, '\n'), now = split(stamp_of_files(files), '\n');
+  if (before.size() != now.size()) return false;
+  const std::string& config = files[files.size() - 2];
+  bool has_new = false, has_old = false;
+  for (std::size_t i = 0; i + 1 < files.size(); ++i)
+    if (files[i] != config && !(before[i].empty() && now[i].empty())) (before[i] == now[i] ? has_old : has_new) = true;
+  return has_new && has_old;
+}
+
 template <class Open>
 Result<OpenedModel<void>> open_guarded(const Open& open, const WatchedFiles& files) {
   Result<OpenedModel<void>> opened = Error{ErrorCode::kInternal, "loading failed; see the log"};
@@ -111,19 +123,15 @@ Status ModelSlotBase::check_update(const OpenedModel<void>& next, const std::vec
   const bool is_running = get_untyped().has_value();
   if (!next.too_slow.empty() && accepted_->is_in_time && (is_running || !accepted_->model.empty()))
     return Error{ErrorCode::kInfeasible, next.too_slow};
-  if (next.has_labels_in_clients) {
-    // A client that connects again may have kept its label map, so only another name shows that it has a new one.
-    const auto names = [](const ModelVersion& version) { return version.stated.empty() ? version.listed : version.stated; };
-    if (next.version.weights == previous.weights || names(next.version) == names(previous) || names(next.version).empty() ||
-        names(previous).empty())
-      return {};
+  // A client that connects again may have kept its label map, so only another name shows that it has a new one.
+  if (next.has_labels_in_clients && !previous.stated.empty() && !next.version.stated.empty() &&
+      next.version.stated != previous.stated)
     return Error{ErrorCode::kInvalidArgument,
                  "it has other classes than the previous version: give it another file name, and its client that name with the "
                  "new label map"};
-  }
   TIDELINE_CHECK_OK(check_successor(previous, next.version));
+  if (!is_partly_replaced(files, accepted_->stamp) && !may_lack_other_half(previous, next.version)) return {};
   const Nanos age = seen_since_ ? clock_.now() - *seen_since_ : time_since_change(files);
-  if (!may_lack_other_half(previous, next.version)) return {};
   // This may be the other half, which has come too late.
   if (clock_.now() < std::exchange(other_half_due_, {})) return {};
   if (age >= kOtherHalfWait) {
@@ -132,10 +140,8 @@ Status ModelSlotBase::check_update(const OpenedModel<void>& next, const std::vec
   }
   awaits_other_half_ = true;
   seen_since_ = clock_.now() - age;
-  const bool has_new_weights = next.version.weights != previous.weights;
   return Error{ErrorCode::kOverloaded,
-               fmt::format("its new {} wait {} s in case the {} change too", has_new_weights ? "weights" : "labels",
-                           kOtherHalfWait.count(), has_new_weights ? "labels" : "weights")};
+               fmt::format("only some of its files are new: they wait {} s for the others", kOtherHalfWait.count())};
 }
 
 void ModelSlotBase::start_kept_version(const WatchedFiles& files, const Open& open) {

@@ -22,7 +22,7 @@
 
 namespace tideline {
 
-// For how long new weights wait for their list of labels, or the reverse, if nothing shows that they belong together.
+// For how long the new files of a model wait for its other files, and for a list of labels that nothing ties to the weights.
 inline constexpr std::chrono::seconds kOtherHalfWait{10};
 
 struct WatchedFiles {

@@ -58,14 +58,6 @@ Status compare_list(const StatedModel& stated, const ListOrigin& origin, ClassNa
   return {};
 }
 
-// Names in a file beside the model may be older or newer than its weights, as a list may.
-void count_as_list(const StatedModel& stated, const ListOrigin& origin, ClassNames& names) {
-  if (stated.has_own_labels || names.stated.empty()) return;
-  if (names.listed.empty()) names.listed = names.stated;
-  names.stated.clear();
-  names.is_confirmed = origin.is_for_these;
-}
-
 Status rename_classes(const OutputSection& output, const ListOrigin& origin, Names& labels) {
   std::map<std::string, std::string> unused = output.renamed;
   for (std::string& label : labels) {
@@ -93,7 +85,6 @@ Result<ClassNames> class_names_of(const OutputSection& output, const StatedModel
   if (fits && stated.names_classes()) names.stated = stated.labels;
   if (!names.listed.empty()) {
     TIDELINE_CHECK_OK(compare_list(stated, origin, names));
-    if (names.is_confirmed) count_as_list(stated, origin, names);
     return names;
   }
   if (fits)
@@ -102,7 +93,6 @@ Result<ClassNames> class_names_of(const OutputSection& output, const StatedModel
     names.note = fmt::format("{} has {} labels, and the model {} classes: the labels are left out", stated.labels_from,
                              stated.labels.size(), classes);
   TIDELINE_CHECK_OK(rename_classes(output, origin, names.labels));
-  count_as_list(stated, origin, names);
   return names;
 }
 

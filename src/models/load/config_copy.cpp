@@ -42,33 +42,22 @@ Status rename_file(std::string& yaml, const std::string& name, std::size_t index
   return Error{ErrorCode::kUnsupported, fmt::format("copy {} by hand, and adapt the path '{}'", name, printable(old))};
 }
 
-// A derived model has the original's metadata, but the hub's files are the original's alone, and change with it.
-Result<std::string> text_for_derived(const std::string& model, const std::string& from, const std::string& derived) {
+// A derived model has its class names in its metadata, but the hub's files are the original's alone, and change with it.
+Result<std::string> text_for_derived(const std::string& model, const std::string& from) {
   const HubFiles hub = read_hub_files(model);
   if (hub.names().empty()) return read_file(from, limits::kYamlFileBytesMax);
   TIDELINE_TRY(const Configured configured, configure({.model = model, .config = from}));
-  std::string yaml = configured.text;
-  if (!configured.output) return yaml;
-  const std::vector<std::string> labels = configured.output->labels.empty() ? stated_alphabet(hub) : configured.output->labels;
-  if (labels.empty()) return yaml;
-  if (!configured.output->renamed.empty()) {
-    TIDELINE_TRY(yaml, edit_yaml(yaml, from, {"output", "rename"}, std::nullopt));
-  }
-  if (!configured.lists_labels) {
-    const std::string list = nlohmann::json(labels).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-    TIDELINE_TRY(yaml, edit_yaml(yaml, from, {"output", "labels"}, list));
-  }
-  // That of the original stays with its accuracy and its noise.
-  if (configured.weights) return yaml;
-  TIDELINE_TRY(const Model weights, Model::load(derived));
-  return edit_yaml(yaml, from, {"model_sha256"}, quoted_yaml(weights.sha256().hex()));
+  const nlohmann::json alphabet = stated_alphabet(hub);
+  if (!configured.output || configured.lists_labels || alphabet.empty()) return configured.text;
+  return edit_yaml(configured.text, from, {"output", "labels"},
+                   alphabet.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 }  // namespace
 
-Status copy_config(const std::string& model, const std::string& from, const std::string& derived, const std::string& to) {
+Status copy_config(const std::string& model, const std::string& from, const std::string& to) {
   namespace fs = std::filesystem;
-  TIDELINE_TRY(const std::string original, text_for_derived(model, from, derived));
+  TIDELINE_TRY(const std::string original, text_for_derived(model, from));
   std::string yaml = without_variants(original);
   TIDELINE_TRY(const std::vector<std::string> files, files_named_in(yaml, from));
   std::error_code ignored;

@@ -7,8 +7,8 @@
 
 namespace tideline {
 
-// `from` is the config of `model`, and `to` becomes that of `derived`.
+// `from` is the config of `model`.
 // Copies the file without its `variants`; the files that it names stay the same. Never replaces a file with other content.
-Status copy_config(const std::string& model, const std::string& from, const std::string& derived, const std::string& to);
+Status copy_config(const std::string& model, const std::string& from, const std::string& to);
 
 }  // namespace tideline

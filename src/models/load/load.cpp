@@ -316,10 +316,7 @@ Result<ClassNames> settle_class_names(const Model& model, const Chain& chain, co
                                       const Configured& configured, const std::vector<std::string>& own) {
   if (!configured.output) return ClassNames();
   OutputSection output = *configured.output;
-  if (!has_classes(output.steps) || !arguments.needs_labels) {
-    const bool is_of_a_file = configured.lists_labels || !hub_files_of(arguments).tokens.empty();
-    return ClassNames{.labels = output.labels, .listed = is_of_a_file ? output.labels : std::vector<std::string>()};
-  }
+  if (!has_classes(output.steps) || !arguments.needs_labels) return ClassNames{.labels = std::move(output.labels)};
   if (!configured.lists_labels) output.labels.clear();
   const StatedModel stated =
       own.empty() ? stated_by(outline_of(model), hub_files_of(arguments), file_facts(model).classes) : stated_by({}, {}, own);

@@ -7,6 +7,7 @@
 #include <numeric>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -19,6 +20,7 @@
 #include "models/load/configured.h"
 #include "models/model/onnx_file.h"
 #include "models/model/own_label.h"
+#include "models/stated/stated_model.h"
 
 namespace tideline::compression {
 namespace {
@@ -51,6 +53,14 @@ Result<onnx::ModelProto> read_whole(const std::string& path, Bytes& file_bytes) 
                read_onnx(bytes, {.folder = folder.empty() ? "." : folder, .behind_link = folder_behind_link(path)}, unused));
   file_bytes = std::max<Bytes>(bytes.size(), model.ByteSizeLong());
   return model;
+}
+
+// A hub's config.json stays with the original, and changes with it.
+void store_class_names(const StatedModel& stated, onnx::ModelProto& model) {
+  if (stated.has_own_labels || stated.labels.empty()) return;
+  onnx::StringStringEntryProto& entry = *model.add_metadata_props();
+  entry.set_key("class_names");
+  entry.set_value(nlohmann::json(stated.labels).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 Status check_has_layers(const onnx::ModelProto& model, const Method& first) {
@@ -108,6 +118,7 @@ class Compression {
                    "model.yaml, and add the section afterwards"};
     TIDELINE_TRY(onnx::ModelProto original, read_whole(arguments_.model, outcome_.before.file_bytes));
     onnx::ModelProto model = original;
+    store_class_names(stated_by(outline_of(loaded.model), read_hub_files(arguments_.model)), model);
     TIDELINE_CHECK_OK(normalise(model, *loaded.engine));
     TIDELINE_TRY(teacher_, finish(model));
     TIDELINE_CHECK_OK(check_has_layers(model, *request_.recipe.front().method));
