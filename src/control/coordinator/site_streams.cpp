@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "control/coordinator/site_edit.h"
 #include "core/base/backoff.h"
@@ -78,6 +79,12 @@ class UnpublishedResults final : public SiteStreams::Listener {
  private:
   const Error why_;
 };
+
+std::string without_model_hash(const std::string& format) {
+  nlohmann::json json = nlohmann::json::parse(format, nullptr, false);
+  if (!json.is_object() || json.erase("hash") == 0) return format;
+  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
 
 }  // namespace
 
@@ -172,12 +179,18 @@ Status SiteStreams::wake(std::size_t node) {
 
 Result<Sha256> SiteStreams::listen(const Source& source, std::shared_ptr<Listener> listener) {
   const std::string node = name_of(source.node);
-  const std::string format = sha256(source.format).hex();
   const Sha256 first = first_stream_id(owner_, source.task, node);
-  const Sha256 other = stream_id(first, format);
   const std::lock_guard lock(mutex_);
   TIDELINE_CHECK_OK(wake(source.node));
   auto& streams = site(source.node).streams;
+  // A stream that a release up to 1.3.0 has stored goes on, with its numbers and its recurrent state.
+  const std::string earlier = without_model_hash(source.format), earlier_hash = sha256(earlier).hex();
+  const bool is_earlier = std::ranges::any_of(streams, [&](const auto& each) {
+    return each.second->stored.task == source.task && each.second->stored.format == earlier_hash && !each.second->is_retired;
+  });
+  const std::string& text = is_earlier ? earlier : source.format;
+  const std::string format = sha256(text).hex();
+  const Sha256 other = stream_id(first, format);
   const auto found = streams.find(first);
   const bool goes_on = found != streams.end() && (found->second->stored.format == format ||
                                                   (found->second->stored.format.empty() && source.is_model_unchanged));
@@ -191,7 +204,7 @@ Result<Sha256> SiteStreams::listen(const Source& source, std::shared_ptr<Listene
   stream->camera = source.camera;
   stream->listener = std::move(listener);
   stream->is_retired = stream->is_drained = stream->is_removed = stream->is_released = false;
-  formats_[format] = source.format;
+  formats_[format] = text;
   return id;
 }
 
