@@ -12,4 +12,4 @@ input:
   layout: nchw
 output:
   steps:
-    - text_boxes: {value: 0.5, score: 0.5, unclip: 1.5, boxes: 100}
+    - text_boxes: {value: 0.5, score: 0.5, unclip: 1.5}

@@ -13,4 +13,4 @@ input:
   layout: nchw
 output:
   steps:
-    - text_boxes: {value: 0.3, score: 0.6, unclip: 1.5, boxes: 100}
+    - text_boxes: {value: 0.3, score: 0.6, unclip: 1.5}

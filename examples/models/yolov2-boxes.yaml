@@ -12,7 +12,7 @@ output:
         score: 0.25
         anchors: [[[18.33, 21.68], [59.98, 66], [106.83, 175.18], [252.25, 112.89], [312.66, 293.38]]]
         strides: [32]
-    - nms: {iou: 0.45, boxes: 100}
+    - nms: {iou: 0.45}
   labels: [person, bicycle, car, motorcycle, airplane, bus, train, truck, boat, traffic light, fire hydrant, stop sign,
            parking meter, bench, bird, cat, dog, horse, sheep, cow, elephant, bear, zebra, giraffe, backpack, umbrella, handbag,
            tie, suitcase, frisbee, skis, snowboard, sports ball, kite, baseball bat, baseball glove, skateboard, surfboard,

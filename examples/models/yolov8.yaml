@@ -10,7 +10,7 @@ gates: [{filter: motion}]
 output:
   steps:
     - boxes: {format: yolov8, score: 0.4}
-    - nms: {iou: 0.45, boxes: 100}
+    - nms: {iou: 0.45}
   labels: [person, bicycle, car, motorcycle, airplane, bus, train, truck, boat, traffic light, fire hydrant, stop sign,
            parking meter, bench, bird, cat, dog, horse, sheep, cow, elephant, bear, zebra, giraffe, backpack, umbrella, handbag,
            tie, suitcase, frisbee, skis, snowboard, sports ball, kite, baseball bat, baseball glove, skateboard, surfboard,

@@ -182,17 +182,6 @@ TEST_F(Answers, ADamagedPictureIsNamedAndTheOthersAreRun) {
   EXPECT_THAT(none.err, HasSubstr("a.jpg"));
 }
 
-TEST_F(Answers, ARunThatSkipsInputsOfAFolderPrintsANote) {
-  std::filesystem::create_directory(path("photos"));
-  const std::string photo = jpeg_of(pixels_of_text(), kWidth, kHeight);
-  write("photos/a.jpg", photo);
-  std::string command = det(path("photos"), "--cuts 0");
-  command.erase(command.find("--quiet "), 8);
-  EXPECT_THAT(run(command).err, testing::Not(testing::HasSubstr("takes all")));
-  write("photos/b.jpg", photo);
-  EXPECT_THAT(run(command).err, testing::HasSubstr("ends after 1 of the folder's 2 inputs; -n 2 takes all"));
-}
-
 TEST_F(Answers, AFolderHasTheAnswerOfOneRun) {
   write("text.jpg", jpeg_of(pixels_of_text(), kWidth, kHeight));
   const auto several = [&](const std::string& count) {

@@ -286,7 +286,7 @@ class Recordings(Site):
     def test_a_split_run_has_every_frame_and_the_server_sees_none(self):
         self.make_the_server_profile()
         report = self.tideline(
-            f"run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 {QUICK} --keep-on-source input --split --drop none "
+            f"run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 {QUICK} --keep-on-source input --split "
             "--in-flight 2 --verify --events events.jsonl -o json").json()
         self.assertEqual((report["requests"], report["dropped"]), (FRAMES, 0))
         self.assertEqual({tuple(event["nodes"]) for event in self.events()}, {("camera", "server")})
@@ -349,7 +349,7 @@ class Recordings(Site):
                    for start in (b"\xff\xd8\xff\xe0", b"\xff\xd8\xff\xdb", b"\xff\xd8\xff\xfe", b"\x89PNG"))
 
     def test_frames_that_real_time_skips_are_counted(self):
-        report = self.tideline("run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 --cuts 4 -o json").json()
+        report = self.tideline("run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 --rate 1000 --cuts 4 -o json").json()
         # A frame that arrives while the previous one is being counted may be counted too.
         self.assertIn(report["requests"] + report["dropped"], (FRAMES, FRAMES + 1))
 

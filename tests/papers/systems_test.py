@@ -119,7 +119,7 @@ CHECKS = {
     "Power with many tasks": prints("^admitted +2 of 4", r"2\.\d+ W planned of a budget of 3 W"),
     "Neurosurgeon": prints(r"^alexnet +Wi-Fi .* after pool5", r"\[yes\] Speech and language: The paper's argmin"),
     "Edgent": prints(r"^latency 79\.8 ms.* accuracy 0\.846; planned for accuracy", r"\(exit 1\)"),
-    "BranchyNet": prints(r"^exit1: [1-9]\d* hits in 20 requests"),
+    "BranchyNet": prints(r"^exit1: [1-9]\d* hits in 30 requests"),
     "DDNN": tolerates_dead_cameras,
     "MoDNN": prints("strips and neurons on ", IDENTICAL),
     "DeepThings": prints(r"^door +in 2x2 tiles .* yes$", r"^yard +in 2x2 tiles .* yes$", r"^\w+: [1-9]\d* of \d+ tiles were stolen"),

@@ -202,10 +202,10 @@ TEST(StoredModel, EveryKeyOfRowsAndDetections) {
     const ModelConfig config = good(parse_model_config(text_of(name), name));
     return config.output ? Json::parse(write_output_steps(config.output->steps)) : Json();
   };
-  EXPECT_EQ(steps("model-1-rows.yaml"), Json::parse(R"([{"boxes": {"format": "rows", "score": 0.25, "candidates": 1000,
+  EXPECT_EQ(steps("model-1-rows.yaml"), Json::parse(R"([{"boxes": {"format": "rows", "score": 0.25,
       "every_class": false, "objectness": false, "corners": true, "relative": true, "size": [640, 480], "scores": "softmax",
       "background": "last", "classes": 80}}])"));
-  EXPECT_EQ(steps("model-1-detections.yaml"), Json::parse(R"([{"boxes": {"format": "detections", "score": 0.5, "candidates": 1000,
+  EXPECT_EQ(steps("model-1-detections.yaml"), Json::parse(R"([{"boxes": {"format": "detections", "score": 0.5,
       "columns": ["y1", "x1", "y2", "x2", "score", "class"], "background": "first", "relative": true, "size": [512, 256]}}])"));
 }
 

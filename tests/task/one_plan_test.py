@@ -121,19 +121,30 @@ class OnePlan(Case):
         self.server.start()
         self.wait_for("the split", lambda: "switching to 'split after b from gateway to server'" in service.output)
 
-    def test_a_folder_with_a_sink_is_read_once(self):
+    def test_each_input_is_processed_once(self):
         done = self.tideline("run net.onnx --input photos --events -")
         self.assertEqual([json.loads(line)["file"] for line in done.stdout.splitlines()], ["0.jpg", "1.jpg", "2.jpg"])
         self.assertNotIn("kind", done.stderr)
         self.tideline("run net.onnx --input photos --events events.jsonl -n 5")
         self.assertEqual(len(self.events()), 5)
+        self.assertEqual(len(self.tideline("run net.onnx --input photos/0.jpg --events -").stdout.splitlines()), 1)
+        names = ["a/b/deep.jpg", "cover.jpg", *(f"many/{number:02}.jpg" for number in range(21))]
+        for name in names:
+            (self.folder / "tree" / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.folder / "tree" / name).write_bytes((self.folder / "photos/0.jpg").read_bytes())
+        self.assertEqual(self.tideline("run net.onnx --input tree --save-output tree/results --verify -o json").json()["requests"], 23)
+        results = self.folder / "tree/results"
+        self.assertEqual(sorted(str(file.parent.relative_to(results)) for file in results.rglob("answer.json")), names)
+        (self.folder / "tree/a/phone.heic").write_text("an image in another format")
+        report = self.tideline("run net.onnx --input tree -q -o json", exit_code=3).json()
+        self.assertEqual((report["requests"], [one["file"] for one in report["unread"]]), (23, ["tree/a/phone.heic"]))
 
     def test_a_constant_follows_the_request(self):
         self.model("text", "(float[n,length] ids, float[n,length] kinds) => (float[n,m] y) { y = Concat<axis=1>(ids, kinds) }")
         write_json(self.folder / "text.yaml", {"constants": {"kinds": 7}})
-        (self.folder / "texts").mkdir()
-        for length in (1, 3):
-            numpy.save(self.folder / f"texts/{length}.npy", numpy.ones((1, length), "f"))
+        (self.folder / "texts/long").mkdir(parents=True)
+        for name, length in (("a", 1), ("long/b", 3)):
+            numpy.save(self.folder / f"texts/{name}.npy", numpy.ones((1, length), "f"))
         self.tideline("run text.onnx --config text.yaml --input texts --events events.jsonl")
         self.assertEqual([event["answer"]["outputs"][0]["values"] for event in self.events()], [[1, 7], [1, 1, 1, 7, 7, 7]])
         request = {"inputs": [{"name": "ids", "datatype": "FP32", "shape": [1, 2], "data": [1, 2]}]}

@@ -19,6 +19,7 @@
 #include "core/platform/source.h"
 #include "core/series/reading_keys.h"
 #include "models/model/model_config.h"
+#include "models/output/boxes.h"
 #include "models/stated/stated_input.h"
 #include "node/streams/cameras_file.h"
 #include "node/streams/sinks_file.h"
@@ -111,13 +112,22 @@ Json to_json(const Table& table) {
           {"result_bytes", table.result_bytes}};
 }
 
+Json steps_with_limits(std::vector<OutputStep> steps) {
+  for (OutputStep& step : steps) {
+    if (step.kind == OutputKind::kNms || step.kind == OutputKind::kTextBoxes)
+      step.boxes = static_cast<std::uint32_t>(boxes_max_of(step));
+    if (step.kind == OutputKind::kBoxes && step.candidates == 0) step.candidates = kAllCandidates;
+  }
+  return Json::parse(write_output_steps(steps));
+}
+
 Json to_json(const ModelConfig& config) {
   Json shapes = Json::object();
   for (const TensorSpec& spec : config.shapes) shapes[spec.name] = spec.shape;
   Json output = nullptr;
   if (config.output)
     output = {{"tensors", config.output->tensors},
-              {"steps", Json::parse(write_output_steps(config.output->steps))},
+              {"steps", steps_with_limits(config.output->steps)},
               {"labels", config.output->labels_file.empty() ? Json(config.output->labels) : Json(config.output->labels_file)}};
   for (std::size_t i = 0; config.output && i < config.output->steps.size(); ++i)
     if (const double margin = config.output->steps[i].score_margin; margin > 0)

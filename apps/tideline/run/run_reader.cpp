@@ -111,15 +111,19 @@ Status read_texts(const Context& context, const RunArguments& arguments, const s
                                        .second = [&] { return Result<cascade::SecondModel>(model); },
                                        .in_flight = 1,
                                        .is_rounded = false});
-  ReadLines lines;
-  for (const SavedResult& saved : saved_results(arguments.inputs.model.input, answers))
+  bool has_text = false;
+  for (const SavedResult& saved : saved_results(arguments.inputs.model.input, answers)) {
+    ReadLines lines;
     TIDELINE_CHECK_OK(read_saved_result(reader, saved, context.interrupted, lines));
-  if (lines.empty() && !context.quiet)
+    has_text = has_text || !lines.empty();
+    if (lines.empty() || !is_prose(context)) continue;
+    std::ranges::stable_sort(lines, {}, &ReadLines::value_type::first);
+    fmt::print("\ntext in {}:\n",
+               saved.file == arguments.inputs.model.input ? "the image" : printable(saved.file, kMessageBytesMax));
+    for (const auto& [top, text] : lines) fmt::print("  {}\n", printable(text, kMessageBytesMax));
+  }
+  if (!has_text && !context.quiet)
     fmt::print(stderr, "note: nothing to read: --reader needs text boxes, and the result has none\n");
-  if (lines.empty() || !is_prose(context)) return {};
-  std::ranges::stable_sort(lines, {}, &ReadLines::value_type::first);
-  fmt::print("\ntext in the image:\n");
-  for (const auto& [top, text] : lines) fmt::print("  {}\n", printable(text, kMessageBytesMax));
   return {};
 }
 

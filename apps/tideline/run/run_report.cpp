@@ -362,7 +362,8 @@ std::vector<TimeRow> time_rows(const RunReport& report) {
 
 report::Table time_table(const RunReport& report, bool is_csv) {
   std::vector<report::Table::Column> columns{
-      {fmt::format("latency breakdown ({} requests)", report.answered), "what", report::Table::kLeft},
+      {fmt::format("latency breakdown ({} request{})", report.answered, report.answered == 1 ? "" : "s"), "what",
+       report::Table::kLeft},
       {"measured", "measured_ms"},
       {"predicted", "predicted_ms"}};
   // Programs that read csv may know the ratio by its first name, the other way round: both are there.
@@ -384,6 +385,11 @@ report::Table time_table(const RunReport& report, bool is_csv) {
   const Percentiles latency = percentiles(all);
   std::optional<double> predicted;
   if (report.predicted && !report.deadline && !has_switched(report)) predicted = report.predicted->latency.count();
+  // CSV always has the same rows.
+  if (report.answered == 1 && !is_csv) {
+    add("latency", latency.median, predicted);
+    return table;
+  }
   // Where some requests leave early the plan knows their mean, and the one in the middle may be of either kind.
   const bool some_leave = predicted && report.predicted->to_the_end;
   if (some_leave) add("latency, mean", std::accumulate(all.begin(), all.end(), 0.0) / static_cast<double>(all.size()), predicted);
@@ -572,6 +578,7 @@ void print_run(const Context& context, const RunReport& report, const std::strin
                receipt->is_written ? "in its results folder"
                                    : "in memory only: start it with `tideline node --results DIR` to write them to disk");
   if (const std::string verified = verification_text(report); !verified.empty()) fmt::print("\n{}\n", verified);
+  if (report.answered == 1 && !report.ended) fmt::print("\nThese times are of one request; -n 20 measures a median.\n");
   if (!advice.sentences.empty()) fmt::print("\n");
   for (const std::string& sentence : advice.sentences) fmt::print("{}\n", printable(sentence, kMessageBytesMax));
   if (report.ended) fmt::print("\nstopped after {}: the figures cover only those\n", progress_of(report));
@@ -594,6 +601,8 @@ Status finish_run(Context& context, const RunArguments& arguments, const RunRepo
   // It judges a prediction for requests that run to the end.
   if (!context.interrupted.cancelled() && !report.has_early_answers() && !report.deadline && !has_switched(report))
     if (auto given = advise(report, chosen, cluster, StepBar(context).control())) advice = std::move(*given);
+  // One request may be slow by chance.
+  if (report.answered == 1 && arguments.corrected_plan.empty()) advice = Advice{.ratio = advice.ratio};
   // A given plan may keep limits of which this run knows nothing, such as --keep-on-source.
   if (advice.correction && arguments.choice.is_given() && arguments.inputs.profiles.empty() && arguments.corrected_plan.empty()) {
     std::erase(advice.sentences, describe(*advice.correction));

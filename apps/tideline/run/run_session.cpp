@@ -16,6 +16,7 @@
 #include "run_reader.h"
 #include "run_report.h"
 #include "run_results.h"
+#include "runtime/camera/camera.h"
 
 namespace tideline::app {
 namespace {
@@ -50,16 +51,13 @@ std::uint32_t in_flight_of(const Task& task) {
   return std::max(static_cast<std::uint32_t>(needed), task.spec.adapts || task.second ? kAdaptiveInFlight : 1);
 }
 
-// Notes the files of an input folder that this model does not take, or that `requests` (0: unlimited) do not reach.
-void note_left_out(const Context& context, const LoadedModel& loaded, const std::string& input, std::uint64_t requests) {
-  if (input.empty() || !is_folder(input)) return;
-  const auto files = stream_files(input, loaded);
-  if (files && !files->note.empty()) print_note(context, files->note);
-  // Listing images opens each file, so that list is reused. Tensors may also be in subfolders.
-  const Result<std::vector<std::string>> taken =
-      files && loaded.chain.input_cut() > 0 ? files->files : input_files(loaded, input);
-  if (const std::size_t inputs = taken ? requests_of(loaded, *taken).size() : 0; requests > 0 && requests < inputs)
-    print_note(context, fmt::format("the run ends after {0} of the folder's {1} inputs; -n {1} takes all", requests, inputs));
+// Notes the files of an input folder that this model does not take, and returns the images among them.
+std::vector<UnreadFile> note_left_out(const Context& context, const LoadedModel& loaded, const std::string& input) {
+  if (input.empty() || !is_folder(input)) return {};
+  auto files = stream_files(input, loaded);
+  if (!files) return {};
+  if (!files->note.empty()) print_note(context, files->note);
+  return std::move(files->unread);
 }
 
 std::string nodes_of_second(const Plan& plan) {
@@ -85,8 +83,9 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
   add_ungrouped_option(command, arguments.inputs.model);
   add_measured_task_options(command, arguments);
   command
-      .add_option("-n,--requests", arguments.settings.requests,
-                  "Requests to measure (default: 20, or until --duration is over; with --events, each file of a folder once)")
+      .add_option(
+          "-n,--requests", arguments.settings.requests,
+          "Number of requests, repeating the inputs if they are fewer (default: each input once, or until --duration is over)")
       ->check(CLI::Range(1U, 10'000'000U))
       ->type_name("N");
   command.add_option("--warmup", arguments.settings.warmup, "Warm-up requests, which are not measured")
@@ -127,7 +126,11 @@ Status checked_run(const CLI::App& command, RunArguments& arguments, const std::
   return status ? status : respelled(status.error(), kAtRun);
 }
 
-Result<RunSession> RunSession::open(Context& context, RunArguments arguments, std::uint32_t requests) {
+Result<RunSession> RunSession::open(Context& context, RunArguments arguments) {
+  // Only --rate plays a recording like a camera, which skips frames.
+  if (arguments.drop.empty() && arguments.choice.rate_per_s == 0 && is_live_input(arguments.inputs.model.input) &&
+      camera::is_video_file(arguments.inputs.model.input))
+    arguments.drop = "none";
   TIDELINE_TRY(RunSettings settings, settings_of(arguments));
   for (std::string* name : {&arguments.inputs.model.model, &arguments.then.model, &arguments.reader})
     TIDELINE_CHECK_OK(fetch_model(context, *name));
@@ -146,11 +149,6 @@ Result<RunSession> RunSession::open(Context& context, RunArguments arguments, st
   }
   TIDELINE_TRY(run.task, load_task(arguments, caller_of(context), settings.features()));
   const Task& task = *run.task;
-  // A live source has no default request limit.
-  if (settings.requests == 0 && settings.duration.count() == 0 && !task.live) {
-    settings.requests = requests;
-    settings.reads_once = settings.publisher != nullptr && settings.rate_per_s == 0 && is_folder(task.spec.inputs.model.input);
-  }
   // --reader prints the text of the boxes instead.
   if (is_prose(context) && !run.events_.uses_standard_output() && arguments.reader.empty()) settings.results_kept = kResultsShown;
   // The warm-up would have a synthetic window, which need not be in the model's range.
@@ -160,7 +158,7 @@ Result<RunSession> RunSession::open(Context& context, RunArguments arguments, st
     settings.save_output = run.results_->path();
   }
   note_made_up(context, task.loaded.made_up_inputs);
-  note_left_out(context, task.loaded, task.spec.inputs.model.input, settings.reads_once ? 0 : settings.requests);
+  run.unread_ = note_left_out(context, task.loaded, task.spec.inputs.model.input);
   run.settings = std::move(settings);
   return run;
 }
@@ -178,6 +176,7 @@ Status RunSession::plan() {
 Result<RunReport> RunSession::measure(const Hosting& hosting) {
   if (task->second) settings.observe = [this](const InferResponse& response) { count_crops(response); };
   TIDELINE_TRY(RunReport report, run_requests(settings, *task, hosting, StepBar(context_).control()));
+  report.unread.insert(report.unread.end(), unread_.begin(), unread_.end());
   events_.finish(context_);
   if (task->refine) task->refine();
   return report;

@@ -21,7 +21,7 @@ namespace tideline::app {
 
 // A task, and how it is measured and reported.
 struct RunArguments : TaskSpec {
-  RunSettings settings{.requests = 0};  // 0: not given
+  RunSettings settings;
   std::string duration;
   std::string corrected_plan;  // where the plan goes that the measured times would have given
   std::string report;          // where the page of the run goes
@@ -37,8 +37,8 @@ Status checked_run(const CLI::App& command, RunArguments& arguments, const std::
 
 class RunSession {
  public:
-  // `requests`: of files, where the command line does not say when to end. `context` must outlive it.
-  static Result<RunSession> open(Context& context, RunArguments arguments, std::uint32_t requests = RunSettings().requests);
+  // `context` must outlive it.
+  static Result<RunSession> open(Context& context, RunArguments arguments);
   // Prints the plan.
   Status plan();
   // Ends when the sinks have their events.
@@ -57,6 +57,7 @@ class RunSession {
   RunArguments arguments_;
   RunAnswers events_;
   std::optional<TempFolder> results_;  // where only the report or the reader wants them
+  std::vector<UnreadFile> unread_;     // images of the input folder in other formats
   std::uint64_t crops_ = 0;
   std::map<std::string, std::uint64_t> skipped_crops_;  // by reason
   std::string crop_failure_;

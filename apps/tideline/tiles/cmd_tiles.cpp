@@ -170,7 +170,8 @@ std::string uneven_tiles_note(const PlanTiling& tiling, const Cluster& cluster) 
 Status run_on_nodes(Context& context, TilesArguments arguments, const std::optional<TileGrid>& grid) {
   const bool has_sources = !arguments.shared.sources.empty();
   arguments.run.has_own_sources = has_sources;
-  TIDELINE_TRY(RunSession session, RunSession::open(context, arguments.run, kTilesRequests));
+  arguments.run.settings.requests_min = kTilesRequests;
+  TIDELINE_TRY(RunSession session, RunSession::open(context, arguments.run));
   RunSettings& settings = session.settings;
   const Cluster& cluster = session.task->cluster;
   const LoadedModel& loaded = session.task->loaded;
@@ -317,7 +318,8 @@ void add_tiles_command(CLI::App& app, Context& context) {
       ->delimiter(',')
       ->type_name("NAME,..");
   command
-      .add_option("-n,--requests", arguments->run.settings.requests, "Number of images (default: 10; of a camera or video, all)")
+      .add_option("-n,--requests", arguments->run.settings.requests,
+                  "Number of images (default: each input once, and at least 10)")
       ->check(CLI::Range(1U, 1'000'000U))
       ->type_name("N");
   command

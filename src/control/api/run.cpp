@@ -39,13 +39,21 @@ namespace {
 
 // An adaptive run ends when so many times its requests in flight have failed in a row.
 constexpr std::uint32_t kFailedWindowsMax = 3;
+// Inputs up to this size are read beforehand, so that a measurement does not include the disk. A folder may exceed the memory.
+constexpr Bytes kInputBytesKept = Bytes{256} << 20;
 
 struct Request {
-  std::string name;  // of its file, in a folder of inputs; empty: the only one
-  SharedInputs inputs;
-  std::vector<SeenPicture> pictures;              // those among them
+  std::string name;                               // of its file, in a folder of inputs; empty: the only one
+  std::vector<std::string> files;                 // one, or those of a batch; none: the sample, or a live frame
+  SharedInputs inputs;                            // null: beyond kInputBytesKept
   std::map<std::string, GatedAnswer> references;  // the unsplit model's, by variant; filled when verifying
 };
+
+Result<SharedInputs> inputs_of(const Request& request, const LoadedModel& loaded) {
+  if (request.inputs) return request.inputs;
+  TIDELINE_TRY(std::vector<Tensor> inputs, read_inputs(loaded, request.files));
+  return share_inputs(std::move(inputs));
+}
 
 // By variant.
 using UnsplitModels = std::map<std::string, GatedReference>;
@@ -61,36 +69,30 @@ std::string name_of(const std::vector<std::string>& files, const std::string& in
 Result<std::vector<Request>> read_requests(const std::string& input, const LoadedModel& loaded, std::vector<UnreadFile>& unread,
                                            const Control& control) {
   std::vector<Request> requests;
-  const ModelSignature signature = signature_of(loaded);
-  std::vector<std::string> files{""};
-  if (!input.empty()) {
-    TIDELINE_TRY(files, readable_files(loaded, input, unread, control));
+  if (input.empty()) {
+    requests.emplace_back().inputs = borrow_inputs(loaded.sample);
+    return requests;
   }
-  for (const std::vector<std::string>& batch : requests_of(loaded, files)) {
-    const std::string& file = batch[0];
-    Request request;
-    if (file.empty()) {
-      request.inputs = borrow_inputs(loaded.sample);
-    } else {
-      TIDELINE_TRY(std::vector<Tensor> inputs, read_inputs(loaded, batch));
-      request.inputs = share_inputs(std::move(inputs));
-      if (files.size() > 1 || file != input) request.name = name_of(batch, input);
-    }
-    request.pictures = seen_pictures(signature, *request.inputs);
-    for (std::size_t i = 0; !file.empty() && i < request.pictures.size() && i < batch.size(); ++i)
-      request.pictures[i].file = name_of({batch[i]}, input);
-    requests.push_back(std::move(request));
+  TIDELINE_TRY(const std::vector<std::string> files, readable_files(loaded, input, unread, control));
+  Bytes kept = 0;
+  for (std::vector<std::string>& batch : requests_of(loaded, files)) {
+    Request& request = requests.emplace_back();
+    if (files.size() > 1 || batch[0] != input) request.name = name_of(batch, input);
+    request.files = std::move(batch);
+    if (kept >= kInputBytesKept) continue;
+    TIDELINE_TRY(request.inputs, inputs_of(request, loaded));
+    for (const Tensor& tensor : *request.inputs) kept += tensor.data.size();
   }
   return requests;
 }
 
-void verify(const Request& request, const RunAnswer& answer, Verification& verification) {
+void verify(const Request& request, const SharedInputs& inputs, const RunAnswer& answer, Verification& verification) {
   const std::vector<GatedAnswer::Ending>& endings = request.references.at(answer.origin.variant).endings;
   const auto ending = std::find_if(endings.begin(), endings.end(), [&](const auto& one) { return one.number == answer.ending; });
   if (ending == endings.end() || ending->outputs.size() != answer.outputs.size()) return verification.add_unlike();
   for (std::size_t i = 0; i < answer.outputs.size(); ++i) verification.add(ending->outputs[i], answer.outputs[i]);
   if (verification.difference.is_within_tolerance || !verification.culprit.empty()) return;
-  verification.culprit = copies_of(*request.inputs);
+  verification.culprit = copies_of(*inputs);
 }
 
 // The source and the sink of one run_requests().
@@ -113,11 +115,12 @@ class Run {
   Status warm_up() {
     for (std::uint32_t i = 0; i < settings_.warmup; ++i) {
       TIDELINE_CHECK_OK(control_.check());
-      TIDELINE_TRY(const InferResponse response, model_.warm_up({.inputs = request(i).inputs,
+      TIDELINE_TRY(const SharedInputs inputs, inputs_of(request(i), loaded_));
+      TIDELINE_TRY(const InferResponse response, model_.warm_up({.inputs = inputs,
                                                                  .frame = {.arrived = std::chrono::steady_clock::now()},
                                                                  .timeout = bounded_timeout(task_.spec.timeout),
                                                                  .cancel = control_.cancel}));
-      if (settings_.verify && !is_of_another(response.gate)) verify(request(i), response, report_.verification);
+      if (settings_.verify && !is_of_another(response.gate)) verify(request(i), inputs, response, report_.verification);
     }
     return {};
   }
@@ -186,7 +189,7 @@ class Run {
     if (live_ == nullptr)
       return std::shared_ptr<Source>(
           std::make_shared<ClockSource>(options, std::chrono::steady_clock::now(),
-                                        [this](std::uint64_t number) -> Result<SharedInputs> { return request(number).inputs; }));
+                                        [this](std::uint64_t number) { return inputs_of(request(number), loaded_); }));
     const SteadyTime begin = std::chrono::steady_clock::now();
     const bool wants_whole =
         task_.second || (settings_.publisher != nullptr && settings_.publisher->wants_pictures(events_.sinks));
@@ -201,11 +204,12 @@ class Run {
     }));
   }
 
-  Request live_request(const InferRequest& sent) const {
-    return {.name = fmt::format("frame{}", sent.frame.number),
-            .inputs = sent.inputs,
-            .pictures = pictures_of(events_.signature, sent),
-            .references = {}};
+  std::vector<SeenPicture> pictures_in(const Request& asked, const InferRequest& sent) const {
+    if (live_ != nullptr) return pictures_of(events_.signature, sent);
+    std::vector<SeenPicture> pictures = seen_pictures(events_.signature, *sent.inputs);
+    for (std::size_t i = 0; i < pictures.size() && i < asked.files.size(); ++i)
+      pictures[i].file = name_of({asked.files[i]}, task_.spec.inputs.model.input);
+    return pictures;
   }
 
   // Whether that gate's answer may be the one to a picture that was alike. To the very same features it is the same.
@@ -234,10 +238,11 @@ class Run {
     return live_ == nullptr && ++failed_in_a_row_ >= kFailedWindowsMax * settings_.in_flight ? Status(error) : Status();
   }
 
-  void keep_result(const Request& asked, const InferResponse& response, std::uint64_t number) {
+  void keep_result(const Request& asked, std::span<const SeenPicture> pictures, const InferResponse& response,
+                   std::uint64_t number) {
     if (settings_.results_kept == 0 || response.outputs.empty()) return;
     if (live_ == nullptr && (number >= requests_.size() || ++report_.inputs > settings_.results_kept)) return;
-    ModelResult result = decode_result(events_.signature, response.outputs, asked.pictures);
+    ModelResult result = decode_result(events_.signature, response.outputs, pictures);
     if (live_ != nullptr) {
       if (const auto* boxes = boxes_of(result); boxes != nullptr && boxes->empty() && !report_.results.empty()) return;
       report_.results.clear();
@@ -249,7 +254,8 @@ class Run {
     failed_in_a_row_ = 0;
     InferResponse& response = *done.response;
     const FrameInfo& frame = done.request.frame;
-    Request live = live_ != nullptr ? live_request(done.request) : Request();
+    Request live;
+    if (live_ != nullptr) live.name = fmt::format("frame{}", frame.number);
     Request& asked = live_ != nullptr ? live : request(frame.number);
     // The other references were computed beforehand.
     if (settings_.verify && (live_ != nullptr || !loaded_.chain.state.empty())) {
@@ -257,11 +263,12 @@ class Run {
       TIDELINE_TRY(asked.references[variant],
                    reference_state_.run(unsplit_.at(variant), done.request, response.is_from_source(), control_.cancel));
     }
-    if (settings_.verify) judge(asked, response);
-    keep_result(asked, response, frame.number);
+    if (settings_.verify) judge(asked, done.request.inputs, response);
+    const std::vector<SeenPicture> pictures = pictures_in(asked, done.request);
+    keep_result(asked, pictures, response, frame.number);
     make_room(response.outputs.size());
     if (!settings_.save_output.empty())
-      TIDELINE_CHECK_OK(save_answer(folder_of(asked, frame.number), loaded_, events_.signature, response.outputs, asked.pictures,
+      TIDELINE_CHECK_OK(save_answer(folder_of(asked, frame.number), loaded_, events_.signature, response.outputs, pictures,
                                     response.origin, response.second.get()));
     if (settings_.publisher != nullptr) {
       // A repeated result has passed no node.
@@ -305,10 +312,10 @@ class Run {
   }
 
   // Compares a result with the unsplit model's.
-  void judge(const Request& asked, const InferResponse& response) {
+  void judge(const Request& asked, const SharedInputs& inputs, const InferResponse& response) {
     const std::optional<std::size_t> at_source = response.is_from_source() ? response.gate : std::nullopt;
     // What a gate repeats was compared when it was new.
-    if (!at_source && !is_of_another(response.gate)) verify(asked, response, report_.verification);
+    if (!at_source && !is_of_another(response.gate)) verify(asked, inputs, response, report_.verification);
     const GatedAnswer& reference = asked.references.at(response.origin.variant);
     if (!fits_filters(loaded_, reference, at_source)) report_.verification.add_unlike();
     if (response.gate)
@@ -386,7 +393,8 @@ Result<UnsplitModels> prepare_verification(const RunSettings& settings, const Ta
                  route.by_deadline ? GatedReference::of_any(*each, exits)
                                    : GatedReference::load(*each, exits, slack, verifies_in_pieces(task, *each, requests.size())));
     for (Request& request : requests) {
-      TIDELINE_TRY(request.references[each->variant], reference.run(*request.inputs, control.cancel));
+      TIDELINE_TRY(const SharedInputs inputs, inputs_of(request, loaded));
+      TIDELINE_TRY(request.references[each->variant], reference.run(*inputs, control.cancel));
     }
     unsplit.emplace(each->variant, std::move(reference));
     if (const DType narrowest = narrowest_float(each->model.graph());
@@ -496,7 +504,8 @@ Result<RunReport> run_requests(RunSettings settings, const Task& task, Hosting h
                    .tiling = chosen.plan.tiling,
                    .private_run = task.two_party};
   TIDELINE_TRY(std::vector<Request> requests, read_requests(task.spec.inputs.model.input, loaded, report.unread, control));
-  if (settings.reads_once) report.settings.requests = settings.requests = static_cast<std::uint32_t>(requests.size());
+  if (settings.requests == 0 && settings.duration.count() == 0 && !task.live)
+    report.settings.requests = settings.requests = std::max(static_cast<std::uint32_t>(requests.size()), settings.requests_min);
   hosting.fetches = settings.verify || !settings.save_output.empty() || settings.publisher != nullptr || task.second;
   // --verify compares every result with the files of one plan.
   if (task.spec.choice.lossy && !settings.verify && hosting.fixed == nullptr) {

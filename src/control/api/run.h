@@ -28,9 +28,10 @@ class EventPublisher;
 struct PrivateReport;
 
 struct RunSettings {
-  std::uint32_t requests = 20;   // 0: until `duration` is over, or for ever with live input
-  std::uint32_t warmup = 3;      // before those, one after the other
-  bool delivers_warmup = false;  // otherwise a plan whose results stay on a node has none
+  std::uint32_t requests = 0;      // 0: until `duration` is over; without one, each input once
+  std::uint32_t requests_min = 1;  // of such a single pass over the inputs, which repeat if they are fewer
+  std::uint32_t warmup = 3;        // before those, one after the other
+  bool delivers_warmup = false;    // otherwise a plan whose results stay on a node has none
   // Compare every output with the unsplit model's, run in this process. An answer that another node keeps is fetched for it, and
   // for `save_output`, after its request: no time is measured then.
   bool verify = false;
@@ -51,7 +52,6 @@ struct RunSettings {
   Millis duration{0};     // 0: until `requests` are over
   DropRule drop = DropRule::kNone;
 
-  bool reads_once = false;       // one request for each input of a folder, instead of `requests`
   std::size_t results_kept = 0;  // for RunReport::results
 
   Features features() const { return Features().set(Feature::kVerify, verify).set(Feature::kSaveOutput, !save_output.empty()); }
@@ -124,8 +124,8 @@ struct RunReport {
   const std::vector<StageReport>& stages() const;
 };
 
-// A folder's files are taken in turn. An error that comes after the first measured answer is in the report; one before it is
-// returned. The end of a live input, and its interruption, are no errors.
+// The files of a folder and its subfolders are taken in turn. An error that comes after the first measured answer is in the
+// report; one before it is returned. The end of a live input, and its interruption, are no errors.
 Result<RunReport> run_requests(RunSettings settings, const Task& task, Hosting hosting, const Control& control);
 
 // REQUIRES: !answers.empty().

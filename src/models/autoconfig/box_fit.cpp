@@ -30,7 +30,7 @@ bool is_object(const Box& box, float width, float height) {
 
 // Without empty ones. Nothing if the step refuses the values.
 std::optional<std::vector<Box>> decoded_boxes(const OutputStep& step, std::span<const TensorView> outputs) {
-  const auto made = run_output_step(step, outputs);
+  const auto made = run_output_step(with_nominal_counts(step), outputs);
   if (!made) return std::nullopt;
   const Buffer& data = made->front().data;
   std::vector<Box> boxes(data.size() / sizeof(Box));

@@ -206,6 +206,8 @@ TEST_F(CertaintyTest, ClassifiersFollowTheirFiles) {
   EXPECT_THAT(read(broken).value().notes, Contains(HasSubstr("`names` in the file is not used")));
   write("config.json", R"({"model_type": "vit", "problem_type": "multi_label_classification"})");
   EXPECT_EQ(read(classifier()).value().config.output->steps.front().kind, OutputKind::kSigmoid);
+  const Reading tags = read(test::answering({{"logits", {1, 7}, {3, 3, 3, 3, 3, 3, -9}}})).value();
+  EXPECT_EQ(tags.config.output->steps.back(), (OutputStep{.kind = OutputKind::kTopk, .k = 7, .score = 0.05}));
   write("config.json", R"({"model_type": "vit", "problem_type": "regression"})");
   EXPECT_THAT(doubt(read(classifier()).value(), "steps"), HasSubstr("regression"));
 }

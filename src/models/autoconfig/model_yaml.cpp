@@ -104,17 +104,17 @@ void add_boxes(const OutputStep& step, bool needs_size, Settings& all) {
 std::string step_text(const OutputStep& step, bool needs_size) {
   Settings all;
   switch (step.kind) {
-    case OutputKind::kTopk: all.add("k", fmt::format("{}", step.k)); [[fallthrough]];
+    case OutputKind::kTopk:
+      all.add("k", fmt::format("{}", step.k));
+      if (step.score > 0) all.add("score", fmt::format("{}", step.score));
+      [[fallthrough]];
     case OutputKind::kSoftmax:
     case OutputKind::kArgmax:
       if (step.axis != -1) all.add("axis", fmt::format("{}", step.axis));
       break;
     case OutputKind::kThreshold: all.add("value", fmt::format("{}", step.value)); break;
     case OutputKind::kBoxes: add_boxes(step, needs_size, all); break;
-    case OutputKind::kNms:
-      all.add("iou", fmt::format("{}", step.iou));
-      all.add("boxes", fmt::format("{}", step.boxes));
-      break;
+    case OutputKind::kNms: all.add("iou", fmt::format("{}", step.iou)); break;
     case OutputKind::kTextBoxes:
       all.add("value", fmt::format("{}", step.value));
       all.add("score", fmt::format("{}", step.score));

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/limits.h"
 #include "core/base/text.h"
 #include "models/autoconfig/signatures.h"
 #include "models/output/floats.h"
@@ -19,6 +20,8 @@ constexpr std::array<std::int64_t, 8> kVectorWidths{128, 256, 384, 512, 768, 102
 constexpr std::int64_t kAlphabetMin = 37;
 // A few logits may have a length of 1 by chance.
 constexpr std::int64_t kUnitVectorMin = 16;
+// Far below any threshold of a sink, and above the scores of most absent classes.
+constexpr double kIndependentScoreMin = 0.05;
 
 Error not_read(const Clues& clues, std::string_view what) {
   return Error{ErrorCode::kUnsupported,
@@ -180,6 +183,12 @@ OutputGuess classes_of(const std::vector<Numbers>& outputs, std::size_t at, std:
   OutputStep best = step_of(OutputKind::kTopk);
   best.axis = axis_of(output);
   best.k = static_cast<std::uint32_t>(std::min<std::int64_t>(kClassesShown, classes));
+  // Any number of independent classes may apply at once, so their score selects them.
+  if (const bool are_independent = are_scores ? !adds_up || maker == "Sigmoid" : clues.hub.is_multi_label;
+      are_independent && classes > kClassesShown) {
+    best.k = static_cast<std::uint32_t>(std::min<std::int64_t>(limits::kTopkMax, classes));
+    best.score = kIndependentScoreMin;
+  }
   made.section.steps.push_back(best);
   if (are_scores)
     made.why = adds_up ? "the output is probabilities that add up to 1" : "the output is an independent score for each class";

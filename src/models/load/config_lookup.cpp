@@ -271,7 +271,8 @@ std::string first_image(const std::string& input) {
     if (!listed) return {};
     names = *listed;
   }
-  if (std::any_of(names.begin(), names.end(), [](const std::string& name) { return name.ends_with(".npy"); })) return {};
+  const auto is_own_array = [](const std::string& name) { return name.ends_with(".npy") && name.find('/') == std::string::npos; };
+  if (std::ranges::any_of(names, is_own_array)) return {};
   const PictureFiles found = pick_pictures(folder, names);
   return found.pictures.empty() ? std::string() : (fs::path(folder) / found.pictures.front()).string();
 }

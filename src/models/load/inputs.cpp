@@ -303,8 +303,7 @@ class Gathering {
 
 Result<StreamFiles> request_files(const std::string& folder, const Graph& graph, bool pictures, const SignalSection* signal) {
   const bool is_sound = signal != nullptr && signal->is_sound();
-  TIDELINE_TRY(const std::vector<UserEntry> entries,
-               list_user_folder(folder, {.depth = 1, .entries_max = limits::kTrainPicturesMax}));
+  TIDELINE_TRY(const std::vector<UserEntry> entries, input_tree(folder));
   const auto is_own = [&](const std::string& file) {
     const auto owns = [&](TensorId id) {
       const std::string& name = graph.tensor(id).spec.name;
@@ -315,15 +314,25 @@ Result<StreamFiles> request_files(const std::string& folder, const Graph& graph,
            std::any_of(graph.default_inputs.begin(), graph.default_inputs.end(), owns);
   };
   std::vector<std::string> names;
-  for (const UserEntry& entry : entries)
+  // A folder that has an input's file is one request, so its other files are none.
+  std::string request;
+  for (const UserEntry& entry : entries) {
+    if (!request.empty() && entry.name.starts_with(request)) continue;
+    const auto has_file = [&](TensorId id) {
+      return !find_input_file(folder + "/" + entry.name, graph.tensor(id).spec.name).empty();
+    };
+    if (entry.is_folder && !pictures && signal == nullptr && std::ranges::any_of(graph.inputs, has_file))
+      request = entry.name + "/";
     if (!entry.is_folder && !is_own(entry.name)) names.push_back(entry.name);
+  }
   StreamFiles found;
   if (pictures) {
-    TIDELINE_TRY(names, image_candidates(folder));
-    std::erase_if(names, is_own);
     PictureFiles picked = pick_pictures(folder, names);
     found.files = std::move(picked.pictures);
     found.note = left_out_note(names.size(), picked.left_out);
+    for (const LeftOut& file : picked.left_out)
+      if (const std::string path = folder + "/" + file.name; file.is_picture)
+        found.unread.push_back({path, fmt::format("{}: {}", printable(path, 400), file.why)});
   } else {
     std::copy_if(names.begin(), names.end(), std::back_inserter(found.files), [&](const std::string& name) {
       const std::string path = fmt::format("{}/{}", folder, name);
@@ -349,8 +358,7 @@ Result<StreamFiles> stream_files(const std::string& folder, const LoadedModel& l
 }
 
 Result<std::vector<std::string>> request_folders(const std::string& folder, const std::vector<std::string>& inputs) {
-  TIDELINE_TRY(const std::vector<UserEntry> entries,
-               list_user_folder(folder, {.depth = 1, .entries_max = limits::kTrainPicturesMax}));
+  TIDELINE_TRY(const std::vector<UserEntry> entries, input_tree(folder));
   std::vector<std::string> found;
   for (const UserEntry& entry : entries) {
     const std::string path = folder + "/" + entry.name;

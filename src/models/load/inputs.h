@@ -34,11 +34,12 @@ struct GivenInputs {
   std::map<std::string, std::vector<std::int64_t>, std::less<>> open;
 };
 
-// Of a folder of inputs: what makes a request each, pictures (known by their first bytes) or .npy files that are no input's own.
-// Without what computers leave in folders. Sorted, with the folder before them.
+// Of a folder of inputs and its subfolders: what makes a request each, pictures (known by their first bytes) or .npy files that
+// are no input's own. Without what computers leave in folders. Sorted, with the folder before them.
 struct StreamFiles {
   std::vector<std::string> files;
-  std::string note;  // "2 of 9 files were left out: .."; empty: none was
+  std::string note;                // "2 of 9 files were left out: .."; empty: none was
+  std::vector<UnreadFile> unread;  // those of them that are pictures by their names
 };
 Result<StreamFiles> stream_files(const std::string& folder, const Graph& graph, bool pictures);
 // The same for what the model takes: for sound also WAV files.

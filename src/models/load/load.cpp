@@ -771,10 +771,11 @@ Result<std::vector<std::string>> input_files(const LoadedModel& loaded, const st
   if (has_steps || own.size() == 1) {
     TIDELINE_TRY(found, stream_files(path, loaded));
   }
-  if (!has_steps && found.files.empty()) {
+  if (!has_steps) {
     std::vector<std::string> names;
     for (const std::size_t i : own) names.push_back(loaded.chain.cuts[0].tensors[i].name);
-    TIDELINE_TRY(found.files, request_folders(path, names));
+    TIDELINE_TRY(const std::vector<std::string> folders, request_folders(path, names));
+    found.files.insert(found.files.end(), folders.begin(), folders.end());
   }
   if (found.files.empty())
     return Error{ErrorCode::kNotFound, "the folder " + printable(path, 400) + " has no inputs for this model"};

@@ -498,7 +498,7 @@ class Maker {
     Cut before = cut_of(graph_, std::span(graph_.outputs).first(results));
     std::vector<TensorSpec> largest = before.tensors;
     for (std::uint32_t k = 0; k < chain_.output_steps.size(); ++k) {
-      const OutputStep& step = chain_.output_steps[k];
+      const OutputStep step = with_nominal_counts(chain_.output_steps[k]);
       TIDELINE_TRY(std::vector<TensorSpec> made, output_step_specs(step, before.tensors, OpenSizes::kLargest));
       TIDELINE_TRY(largest, output_step_specs(with_declared_rows(step), largest, OpenSizes::kLargest));
       Cut cut;
@@ -642,7 +642,7 @@ class Maker {
       }
     }
     for (const TensorId id : graph_.outputs) add_tensor(id);
-    if (!chain_.output_steps.empty()) add_to(hash, write_output_steps(chain_.output_steps));
+    if (!chain_.output_steps.empty()) add_to(hash, write_output_steps(with_nominal_counts(chain_.output_steps)));
     if (chain_.noise) add_to(hash, write_noise_section(*chain_.noise));
     return hash.finish();
   }
@@ -679,7 +679,7 @@ class Maker {
       }
     }
     for (const Block& block : chain_.blocks) add(block.name);
-    if (!chain_.output_steps.empty()) add(write_output_steps(chain_.output_steps));
+    if (!chain_.output_steps.empty()) add(write_output_steps(with_nominal_counts(chain_.output_steps)));
     if (chain_.noise) add(write_noise_section(*chain_.noise));
     if (chain_.exit) add(fmt::format("exit after {}", chain_.exit->after));
     return hash.finish();

@@ -89,7 +89,7 @@ Sha256 blocks_sha256(const Graph& graph, const Chain& chain, ChainSteps steps) {
   if (steps == ChainSteps::kIgnored) return hash.finish();
   if (chain.input) hash_field(hash, write_input_section(*chain.input));
   if (chain.signal) hash_field(hash, write_signal_steps(*chain.signal));
-  if (!chain.output_steps.empty()) hash_field(hash, write_output_steps(chain.output_steps));
+  if (!chain.output_steps.empty()) hash_field(hash, write_output_steps(with_nominal_counts(chain.output_steps)));
   return hash.finish();
 }
 

@@ -441,17 +441,34 @@ Result<std::vector<Box>> decode_boxes(const OutputStep& step, std::span<const Te
   return best.take();
 }
 
-std::vector<Box> suppress(std::span<const Box> candidates, double iou, std::size_t boxes_max) {
+Result<std::vector<Box>> suppress(std::span<const Box> candidates, const OutputStep& step, std::uint64_t& comparisons) {
+  constexpr std::uint64_t kComparisonsMax = limits::kBoxCandidatesMax * limits::kBoxesMax;
   std::vector<Box> sorted;
   std::copy_if(candidates.begin(), candidates.end(), std::back_inserter(sorted), is_box);
   std::stable_sort(sorted.begin(), sorted.end(), [](const Box& a, const Box& b) { return a.score > b.score; });
-  if (sorted.size() > limits::kBoxCandidatesMax) sorted.resize(limits::kBoxCandidatesMax);
   std::vector<Box> kept;
   for (const Box& box : sorted) {
-    if (kept.size() == boxes_max) break;
-    const bool is_taken = std::any_of(kept.begin(), kept.end(),
-                                      [&](const Box& better) { return better.label == box.label && overlaps(better, box, iou); });
-    if (!is_taken) kept.push_back(box);
+    if (kept.size() == boxes_max_of(step)) break;
+    const auto same = std::ranges::find_if(
+        kept, [&](const Box& better) { return overlaps(better, box, better.label == box.label ? step.iou : step.label_iou); });
+    comparisons += static_cast<std::uint64_t>(same - kept.begin());
+    if (comparisons > kComparisonsMax)
+      return Error{ErrorCode::kInvalidArgument,
+                   fmt::format("the step 'nms' cannot compare {} candidates with each other: raise `score` of the step before, "
+                               "or set its `candidates`",
+                               sorted.size())};
+    if (same == kept.end()) kept.push_back(box);
+  }
+  return kept;
+}
+
+std::vector<Box> without_second_labels(std::span<const Box> boxes) {
+  std::vector<Box> kept;
+  for (const Box& box : boxes) {
+    const auto is_same_object = [&](const Box& better) {
+      return better.label != box.label && overlaps(better, box, kSameObjectIou);
+    };
+    if (std::ranges::none_of(kept, is_same_object)) kept.push_back(box);
   }
   return kept;
 }

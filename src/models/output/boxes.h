@@ -31,9 +31,10 @@
 //
 // Numbers that cannot be what the format says are refused, with the likely reason: models/output/box_checks.h.
 //
-// Suppression is the usual greedy one, class by class: the best box stays and removes those that overlap it by more than `iou`
-// (intersection over union), then the best of the rest, until `boxes` are there. Felzenszwalb et al., "Object detection with
-// discriminatively trained part-based models" (2010), section 5.2.
+// Suppression is the usual greedy one: the best box stays and removes those of its class that overlap it by more than `iou`
+// (intersection over union), then the best of the rest. Felzenszwalb et al., "Object detection with discriminatively trained
+// part-based models" (2010), section 5.2. Beyond that, a box removes those of other classes above `label_iou`, so that one object
+// has one label.
 #pragma once
 
 #include <cstdint>
@@ -63,11 +64,18 @@ struct HeadShape {
 };
 Result<HeadShape> head_shape(const OutputStep& step, std::span<const TensorSpec> in);
 
+// Where a step sets no `candidates`: more than any detector has places.
+inline constexpr std::size_t kAllCandidates = 1'000'000;
+
 // At most step.candidates rows of scores of at least step.score; a place that is not finite is none. `in` as head_shape()
 // accepted them, of one picture. kInvalidArgument when the numbers are not those of the format.
 Result<std::vector<Box>> decode_boxes(const OutputStep& step, std::span<const TensorView> in);
 
-// `candidates` in any order, at most limits::kBoxCandidatesMax of them count. O(n^2) within a class.
-std::vector<Box> suppress(std::span<const Box> candidates, double iou, std::size_t boxes_max);
+// The step `nms`; `candidates` in any order. Adds the pairs that it compares to `comparisons`, which counts for one request:
+// kInvalidArgument above limits::kBoxCandidatesMax x limits::kBoxesMax.
+Result<std::vector<Box>> suppress(std::span<const Box> candidates, const OutputStep& step, std::uint64_t& comparisons);
+
+// For a detector that needs no `nms`: only its rule for other classes. `boxes` are the best first. O(n^2).
+std::vector<Box> without_second_labels(std::span<const Box> boxes);
 
 }  // namespace tideline

@@ -14,7 +14,8 @@ namespace tideline {
 // The best candidates seen so far, at most as many as wanted.
 class Candidates {
  public:
-  explicit Candidates(const OutputStep& step) : most_(step.candidates), score_(static_cast<float>(step.score)) {}
+  explicit Candidates(const OutputStep& step)
+      : most_(step.candidates > 0 ? step.candidates : kAllCandidates), score_(static_cast<float>(step.score)) {}
 
   // False also for what is not a number.
   bool wants(float score) const { return score >= score_ && std::isfinite(score); }

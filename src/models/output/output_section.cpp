@@ -333,6 +333,7 @@ Status read_fields(YamlMap& map, const StepSize& input, OutputStep& step) {
     case OutputKind::kArgmax: TIDELINE_CHECK_OK(read_axis(map, step.axis)); break;
     case OutputKind::kTopk: {
       TIDELINE_TRY(step.k, read_count(map.required("k"), limits::kTopkMax));
+      TIDELINE_CHECK_OK(read_optional(map.optional("score"), 0, 1, step.score));
       TIDELINE_CHECK_OK(read_axis(map, step.axis));
       break;
     }
@@ -343,6 +344,7 @@ Status read_fields(YamlMap& map, const StepSize& input, OutputStep& step) {
     case OutputKind::kBoxes: TIDELINE_CHECK_OK(read_boxes(map, input, step)); break;
     case OutputKind::kNms: {
       TIDELINE_TRY(step.iou, read_number(map.required("iou"), 0, 1));
+      TIDELINE_CHECK_OK(read_optional(map.optional("label_iou"), 0, 1, step.label_iou));
       TIDELINE_CHECK_OK(read_optional_count(map.optional("boxes"), limits::kBoxesMax, step.boxes));
       break;
     }
@@ -425,6 +427,22 @@ std::string_view to_string(BoxFormat format) {
   return index < kFormats.size() ? kFormats[index] : "unknown";
 }
 
+std::size_t boxes_max_of(const OutputStep& step) {
+  const std::size_t wanted = step.kind == OutputKind::kBoxes ? step.candidates : step.boxes;
+  return wanted > 0 ? wanted : limits::kBoxesMax;
+}
+
+OutputStep with_nominal_counts(OutputStep step) {
+  if (step.kind == OutputKind::kBoxes && step.candidates == 0) step.candidates = 1000;
+  if ((step.kind == OutputKind::kNms || step.kind == OutputKind::kTextBoxes) && step.boxes == 0) step.boxes = 100;
+  return step;
+}
+
+std::vector<OutputStep> with_nominal_counts(std::vector<OutputStep> steps) {
+  for (OutputStep& step : steps) step = with_nominal_counts(std::move(step));
+  return steps;
+}
+
 Result<OutputSection> read_output_section(const YamlNode& node) { return read_output_section(node, {}); }
 
 Result<OutputSection> read_output_section(const YamlNode& node, const StepSize& input) {
@@ -501,7 +519,8 @@ json write_prior(const PriorMap& prior) {
 
 // Stored segments and plans are known by these bytes, so a key with its default value is left out.
 json write_boxes(const OutputStep& step) {
-  json fields{{"format", to_string(step.format)}, {"score", step.score}, {"candidates", step.candidates}};
+  json fields{{"format", to_string(step.format)}, {"score", step.score}};
+  if (step.candidates > 0) fields["candidates"] = step.candidates;
   const bool is_finished = step.format == BoxFormat::kDetections;
   if (!is_finished) fields["every_class"] = step.every_class;
   if (!step.anchors.empty()) fields["anchors"] = step.anchors;
@@ -525,19 +544,29 @@ json write_boxes(const OutputStep& step) {
 }
 
 json write_fields(const OutputStep& step) {
+  json fields = json::object();
   switch (step.kind) {
     case OutputKind::kSigmoid: break;
     case OutputKind::kSoftmax:
     case OutputKind::kArgmax: return {{"axis", step.axis}};
-    case OutputKind::kTopk: return step.axis == -1 ? json{{"k", step.k}} : json{{"k", step.k}, {"axis", step.axis}};
+    case OutputKind::kTopk:
+      fields["k"] = step.k;
+      if (step.axis != -1) fields["axis"] = step.axis;
+      if (step.score > 0) fields["score"] = step.score;
+      return fields;
     case OutputKind::kThreshold: return {{"value", step.value}};
-    case OutputKind::kNms: return {{"iou", step.iou}, {"boxes", step.boxes}};
+    case OutputKind::kNms:
+      fields["iou"] = step.iou;
+      if (step.label_iou != kSameObjectIou) fields["label_iou"] = step.label_iou;
+      break;
     case OutputKind::kTextBoxes:
-      return {{"value", step.value}, {"score", step.score}, {"unclip", step.unclip}, {"side", step.side}, {"boxes", step.boxes}};
+      fields = {{"value", step.value}, {"score", step.score}, {"unclip", step.unclip}, {"side", step.side}};
+      break;
     case OutputKind::kBoxes: return write_boxes(step);
     case OutputKind::kCtc: return {{"blank", step.background == Background::kLast ? "last" : "first"}};
   }
-  return json::object();
+  if (step.boxes > 0) fields["boxes"] = step.boxes;
+  return fields;
 }
 
 }  // namespace

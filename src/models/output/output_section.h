@@ -7,7 +7,7 @@
 //     tensor: dets          # the model's output that the first step reads; `tensors: [a, b]` for several
 //     steps:
 //       - boxes: {format: yolov8, score: 0.25}
-//       - nms: {iou: 0.45, boxes: 100}
+//       - nms: {iou: 0.45}
 //     labels: coco.txt      # or a list; beside the configuration file
 #pragma once
 
@@ -56,6 +56,9 @@ struct PriorMap {
   std::size_t priors_of_a_cell() const { return sizes.empty() ? 1 + (max > 0 ? 1 : 0) + 2 * ratios.size() : sizes.size(); }
 };
 
+// Boxes of different classes that overlap by more than this are one object.
+inline constexpr double kSameObjectIou = 0.7;
+
 // One step; fields that its kind does not have keep their defaults.
 struct OutputStep {
   OutputKind kind = OutputKind::kSigmoid;
@@ -63,10 +66,10 @@ struct OutputStep {
   std::uint32_t k = 0;     // topk
   double value = 0;        // threshold; of text_boxes: the least probability of a text's pixel
   BoxFormat format = BoxFormat::kRows;
-  double score = 0;                 // boxes, text_boxes: the least score
-  double score_margin = 0;          // boxes: for accuracy budgets only (score_margin.h); no node is sent it
-  std::uint32_t candidates = 1000;  // boxes: the most, those of the highest scores
-  bool every_class = false;         // boxes: a candidate for each class above the score, not for the best class alone
+  double score = 0;              // boxes, text_boxes: the least score; topk: of the classes behind the first, if above 0
+  double score_margin = 0;       // boxes: for accuracy budgets only (score_margin.h); no node is sent it
+  std::uint32_t candidates = 0;  // boxes: the most, those of the highest scores; 0: all
+  bool every_class = false;      // boxes: a candidate for each class above the score, not for the best class alone
   // Of yolov2, yolov3 and yolov5: for each tensor the sides of its anchors; of those and yolox the strides.
   std::vector<std::vector<std::array<double, 2>>> anchors;
   std::vector<double> strides;
@@ -84,7 +87,8 @@ struct OutputStep {
   std::vector<BoxColumn> columns;             // detections; empty: x1, y1, x2, y2, score, class
   bool is_nhwc = false;                       // yolov2, yolov3, yolov5: the numbers of a cell lie beside each other
   double iou = 0;                             // nms: more overlap than this with a better box of the same class removes a box
-  std::uint32_t boxes = 100;                  // nms, text_boxes: the most in an answer
+  double label_iou = kSameObjectIou;          // nms: the same for a better box of another class
+  std::uint32_t boxes = 0;                    // nms, text_boxes: the most in a result; 0: limits::kBoxesMax
   double unclip = 1.5;                        // text_boxes
   double side = 3;                            // text_boxes: the shorter side of the smallest one
   bool operator==(const OutputStep&) const = default;
@@ -98,6 +102,14 @@ struct OutputSection {
   std::map<std::string, std::string> renamed = {};  // without those two: other names for some that the model's files state
   bool operator==(const OutputSection&) const = default;
 };
+
+// The most boxes of one image in a result that this step ends.
+std::size_t boxes_max_of(const OutputStep& step);
+
+// With 1,000 candidates and 100 boxes where a step sets no limit: the sizes that a chain assumes until a sample is measured.
+// Stored plans and profiles know a chain by these steps.
+OutputStep with_nominal_counts(OutputStep step);
+std::vector<OutputStep> with_nominal_counts(std::vector<OutputStep> steps);
 
 // kInvalidArgument names file, line and column.
 Result<OutputSection> read_output_section(const YamlNode& node);

@@ -20,8 +20,6 @@ namespace {
 
 constexpr std::int64_t kBoxNumbers = sizeof(Box) / sizeof(float);
 constexpr std::int64_t kTextNumbers = sizeof(TextBox) / sizeof(float);
-// What suppression may compare in one request, whatever the batch.
-constexpr std::uint64_t kComparisonsMax = limits::kBoxCandidatesMax * limits::kBoxesMax;
 
 Error refused(OutputKind kind, std::string_view why) {
   return Error{ErrorCode::kInvalidArgument, fmt::format("the step '{}' {}", to_string(kind), why)};
@@ -87,7 +85,7 @@ Result<std::vector<TensorSpec>> box_specs(const OutputStep& step, std::span<cons
     if (!is_float(spec.dtype) && !(is_finished && is_whole(spec.dtype)))
       return refused(step.kind, fmt::format("reads float32 or float16, found {}", describe(spec)));
   TIDELINE_TRY(const HeadShape heads, head_shape(step, in));
-  std::int64_t most = step.candidates;
+  auto most = static_cast<std::int64_t>(step.candidates > 0 ? step.candidates : kAllCandidates);
   // How many boxes a network has finished may differ from picture to picture, whatever one of them had.
   if (!is_finished && heads.rows != kUnknownDim && heads.classes != kUnknownDim)
     most = std::min(most, heads.rows * (step.every_class ? heads.classes : 1));
@@ -102,11 +100,8 @@ Result<std::vector<TensorSpec>> nms_specs(const OutputStep& step, const TensorSp
   if (!has_rank(in.shape)) return std::vector<TensorSpec>{in};
   const std::int64_t pictures = rank == 3 ? in.shape[0] : 1;
   const std::int64_t candidates = in.shape[rank - 2];
-  if (pictures > 1 && candidates > 0 && static_cast<std::uint64_t>(pictures) * step.boxes > kComparisonsMax / candidates)
-    return refused(step.kind, fmt::format("would compare {} candidates of each of {} images with up to {} boxes: lower "
-                                          "`candidates` of the step before, or `boxes`",
-                                          candidates, pictures, step.boxes));
-  const std::int64_t most = candidates == kUnknownDim ? step.boxes : std::min<std::int64_t>(candidates, step.boxes);
+  auto most = static_cast<std::int64_t>(boxes_max_of(step));
+  if (candidates != kUnknownDim) most = std::min(most, candidates);
   return rows_specs(pictures, most, kBoxNumbers, open);
 }
 
@@ -123,7 +118,7 @@ Result<std::vector<TensorSpec>> text_specs(const OutputStep& step, const TensorS
     return refused(step.kind, fmt::format("reads maps of at most {} pixels, {} a side, found {}", limits::kTextMapPixelsMax,
                                           limits::kImageSideMax, describe(in)));
   const std::int64_t pictures = !has_rank(in.shape) ? kUnknownDim : rank > 2 ? in.shape[0] : 1;
-  return rows_specs(pictures, step.boxes, kTextNumbers, open);
+  return rows_specs(pictures, static_cast<std::int64_t>(boxes_max_of(step)), kTextNumbers, open);
 }
 
 // [1,positions,classes], [positions,1,classes] or [positions,classes].
@@ -216,7 +211,8 @@ std::vector<Tensor> topk(const OutputStep& step, const TensorSpec& spec, std::si
     std::partial_sort(order.begin(), order.begin() + static_cast<std::ptrdiff_t>(count), order.end(),
                       [&](std::int64_t a, std::int64_t b) { return numbers[a] != numbers[b] ? numbers[a] > numbers[b] : a < b; });
     for (std::size_t i = 0; i < step.k; ++i) {
-      indices.push_back(i < count ? order[i] : -1);
+      const bool is_listed = i < count && (i == 0 || step.score == 0 || numbers[order[i]] >= static_cast<float>(step.score));
+      indices.push_back(is_listed ? order[i] : -1);
       best.push_back(i < count ? numbers[order[i]] : std::numeric_limits<float>::quiet_NaN());
     }
   }
@@ -228,13 +224,13 @@ std::vector<Tensor> topk(const OutputStep& step, const TensorSpec& spec, std::si
   return made;
 }
 
-Result<std::vector<Box>> nms(const OutputStep& step, const TensorView& in) {
+Result<std::vector<Box>> nms(const OutputStep& step, const TensorView& in, std::uint64_t& comparisons) {
   TIDELINE_TRY(const Floats floats, Floats::of(in));
   std::vector<Box> candidates(floats.values().size() / kBoxNumbers);
   if (!candidates.empty())
     std::memcpy(static_cast<void*>(candidates.data()), floats.values().data(), candidates.size() * sizeof(Box));
   std::erase_if(candidates, [](const Box& box) { return box.label == kMissing; });
-  return suppress(candidates, step.iou, step.boxes);
+  return suppress(candidates, step, comparisons);
 }
 
 Result<std::vector<TextBox>> text_boxes(const OutputStep& step, const TensorView& in) {
@@ -312,8 +308,9 @@ Result<Tensor> find_boxes(const OutputStep& step, std::span<const TensorView> in
   }
   const std::vector<std::int64_t>& shape = in[0].spec->shape;
   const std::size_t pictures = shape.size() > 2 ? static_cast<std::size_t>(shape[0]) : 1;
+  std::uint64_t comparisons = 0;
   if (step.kind == OutputKind::kNms)
-    return each_picture<Box>(in, pictures, [&](std::span<const TensorView> one) { return nms(step, one[0]); });
+    return each_picture<Box>(in, pictures, [&](std::span<const TensorView> one) { return nms(step, one[0], comparisons); });
   return each_picture<TextBox>(in, pictures, [&](std::span<const TensorView> one) { return text_boxes(step, one[0]); });
 }
 

@@ -10,7 +10,7 @@
 //   softmax    any                        float32 of the same shape: e^(x - max) / sum along `axis`
 //   argmax     any                        int64 without `axis`: the first of the largest; -1 where nothing is a number
 //   topk       any                        float32 and int64 [..., k]: along the last dimension, falling, equal ones by index;
-//                                         what is missing because it is not a number has index -1
+//                                         index -1 where it is not a number, or behind the first and below `score`
 //   threshold  any                        uint8 of the same shape: 1 where x >= value
 //   boxes      a detector's heads         float32 [n, 6]: models/output/boxes.h
 //   nms        those                      float32 [n, 6]: models/output/boxes.h

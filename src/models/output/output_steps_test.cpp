@@ -390,7 +390,7 @@ std::vector<Box> suppress_plainly(std::vector<Box> left, double iou, std::size_t
       const double h = std::max(0.0, double(std::min(box.y2, left[i].y2)) - double(std::max(box.y1, left[i].y1)));
       const double both = double(box.x2 - box.x1) * double(box.y2 - box.y1) +
                           double(left[i].x2 - left[i].x1) * double(left[i].y2 - left[i].y1) - w * h;
-      if (left[i].label != box.label || both <= 0 || w * h / both <= iou) rest.push_back(left[i]);
+      if (both <= 0 || w * h / both <= (left[i].label == box.label ? iou : 0.7)) rest.push_back(left[i]);
     }
     left = rest;
   }
@@ -410,8 +410,12 @@ TEST(Nms, IsThePlainGreedyOne) {
       box.label = static_cast<float>(random() % 3);
     }
     for (const double iou : {0.0, 0.25, 0.5, 1.0})
-      for (const std::size_t most : {3u, 100u})
-        EXPECT_EQ(suppress(boxes, iou, most), suppress_plainly(boxes, iou, most)) << "seed " << seed << " iou " << iou;
+      for (const std::uint32_t most : {3u, 100u}) {
+        std::uint64_t comparisons = 0;
+        EXPECT_EQ(suppress(boxes, {.kind = OutputKind::kNms, .iou = iou, .boxes = most}, comparisons).value(),
+                  suppress_plainly(boxes, iou, most))
+            << "seed " << seed << " iou " << iou;
+      }
   }
 }
 
@@ -419,13 +423,34 @@ TEST(Nms, ReadsAndWritesRows) {
   const std::vector<float> rows{0, 0, 10, 10, 0.6f, 1, 1, 0, 11, 10, 0.9f, 1, 1, 0, 11, 10, 0.7f, 2, 0, 0, 1, kNaN, 1, 1};
   std::vector<Given> in;
   in.push_back(tensor({4, 6}, rows));
-  const auto kept = values_of<Box>(run(step_of(R"({"nms": {"iou": 0.5}})"), in)[0]);
+  EXPECT_EQ(values_of<Box>(run(step_of(R"({"nms": {"iou": 0.5}})"), in)[0]), (std::vector<Box>{{1, 0, 11, 10, 0.9f, 1}}));
+  const auto kept = values_of<Box>(run(step_of(R"({"nms": {"iou": 0.5, "label_iou": 1}})"), in)[0]);
   ASSERT_EQ(kept.size(), 2u);
   EXPECT_EQ(kept[0], (Box{1, 0, 11, 10, 0.9f, 1}));
   EXPECT_EQ(kept[1], (Box{1, 0, 11, 10, 0.7f, 2}));
   in.clear();
   in.push_back(tensor({0, 6}, {}));
   EXPECT_EQ(run(step_of(R"({"nms": {"iou": 0.5}})"), in)[0].spec.shape, (std::vector<std::int64_t>{0, 6}));
+}
+
+TEST(Nms, KeepsEveryObjectUnlessALimitIsSet) {
+  constexpr std::int64_t kObjects = 1200;
+  std::vector<float> rows;
+  for (std::int64_t i = 0; i < kObjects; ++i) rows.insert(rows.end(), {10.0f * static_cast<float>(i), 5, 8, 8, 1, 0.9f, 0.1f});
+  std::vector<Given> in;
+  in.push_back(tensor({1, kObjects, 7}, rows));
+  const std::vector<Box> candidates = boxes_of(step_of(R"({"boxes": {"format": "rows", "score": 0.5}})"), in);
+  std::uint64_t comparisons = 0;
+  EXPECT_EQ(std::ssize(suppress(candidates, step_of(R"({"nms": {"iou": 0.5}})"), comparisons).value()), kObjects);
+  EXPECT_EQ(suppress(candidates, step_of(R"({"nms": {"iou": 0.5, "boxes": 100}})"), comparisons).value().size(), 100U);
+  // The earlier images of a batch have used up the request's comparisons.
+  comparisons = 200'000'000;
+  EXPECT_FALSE(suppress(candidates, step_of(R"({"nms": {"iou": 0.5}})"), comparisons));
+}
+
+TEST(OutputSteps, TopkListsTheBestClassAndThoseThatReachItsScore) {
+  const auto made = run(step_of(R"({"topk": {"k": 3, "score": 0.05}})"), {tensor({2, 3}, {0.9f, 0.01f, 0.05f, 0.01f, 0.02f, 0})});
+  EXPECT_EQ(values_of<std::int64_t>(made[1]), (std::vector<std::int64_t>{0, 2, -1, 1, -1, -1}));
 }
 
 // Each picture of a batch has the rows that it has alone, and then rows of nothing up to the most that any of them has.
@@ -517,7 +542,6 @@ TEST(OutputSteps, WhatDoesNotFitIsRefusedInASentence) {
            {R"({"boxes": {"format": "rows", "score": 0}})", {f32({2, 10})}, "[images, n, 5 + classes]"},
            {R"({"boxes": {"format": "rows", "score": 0}})", {f32({1, 9, 7}), f32({})}, "at least one dimension"},
            {R"({"boxes": {"format": "detections", "score": 0}})", {f32({}), f32({1, 9, 6})}, "at least one dimension"},
-           {R"({"nms": {"iou": 0.5, "boxes": 10000}})", {f32({2, 20000, 6})}, "lower `candidates`"},
            {R"({"boxes": {"format": "ssd", "score": 0, "size": [9, 9], "priors": [{"cells": [2, 2], "min": 3}]}})",
             {f32({2, 4, 4}), f32({3, 4, 3})},
             "the same images"},

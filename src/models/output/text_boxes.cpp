@@ -182,12 +182,12 @@ class Finder {
     }
     boxes_.push_back(box);
     // A map of noise has more regions than an answer may have.
-    if (boxes_.size() > 2 * std::size_t{step_.boxes} + 1024) keep_best();
+    if (boxes_.size() > 2 * boxes_max_of(step_) + 1024) keep_best();
   }
 
   void keep_best() {
     std::stable_sort(boxes_.begin(), boxes_.end(), [](const TextBox& a, const TextBox& b) { return a.score > b.score; });
-    if (boxes_.size() > step_.boxes) boxes_.resize(step_.boxes);
+    boxes_.resize(std::min(boxes_.size(), boxes_max_of(step_)));
   }
 
   const OutputStep& step_;

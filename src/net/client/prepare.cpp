@@ -228,7 +228,8 @@ class ClusterClient::Preparation {
     if (const auto threshold = threshold_of(chain.output_steps);
         has_weak_boxes_ && threshold && threshold->margin > 0 && last >= chain.output_cut())
       lowered.emplace(chain).output_steps = with_weak_boxes(chain.output_steps);
-    const std::string key = upload_key(model_, chain, first, last) + (lowered ? write_output_steps(lowered->output_steps) : "");
+    const std::string key =
+        upload_key(model_, chain, first, last) + write_output_steps(lowered ? lowered->output_steps : chain.output_steps);
     const std::string node_key = key + client_.cluster_.nodes[at.destination()].name;
     std::shared_ptr<void> claim;
     while (!claim) {

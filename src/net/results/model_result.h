@@ -47,6 +47,7 @@ struct Detections {
     std::string file = {};          // in a batch, where the caller knows it
     std::optional<Size> size = {};  // after orientation
     std::vector<Detection> boxes = {};
+    bool is_truncated = false;  // the boxes have reached their limit, so the image may have more
   };
   std::vector<Frame> frames = {};  // exactly one unless `is_batch`
   bool is_batch = false;
@@ -85,11 +86,14 @@ struct NamedValue {
   std::optional<AlertReason> reason = {};  // if the model gives one, also without an alert
 };
 
+// Of all arrays of a result together; a mask of 3840 x 2160 pixels fits. Their JSON takes up to 21 bytes for each.
+inline constexpr std::size_t kResultValuesMax = std::size_t{1} << 23;
+
 // The outputs of a model whose steps end with neither boxes nor classes.
 struct OutputArrays {
   struct Array {
     TensorSpec spec = {};
-    std::variant<std::monostate, std::vector<float>, std::vector<std::int64_t>> values = {};  // of small arrays only
+    std::variant<std::monostate, std::vector<float>, std::vector<std::int64_t>> values = {};  // none above kResultValuesMax
     std::optional<std::vector<std::string>> strings = {};  // the same, of a string tensor; UTF-8
   };
   std::vector<Array> arrays = {};

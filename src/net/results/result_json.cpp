@@ -42,6 +42,7 @@ void add_frame(const Detections::Frame& frame, Json& json) {
   if (frame.size) json["picture"] = {{"width", frame.size->width}, {"height", frame.size->height}};
   Json& boxes = json["boxes"] = Json::array();
   for (const Detection& box : frame.boxes) boxes.push_back(detection_json(box));
+  if (frame.is_truncated) json["truncated"] = true;
 }
 
 Json json_of(const Detections& detections) {
@@ -96,6 +97,7 @@ Json json_of(const OutputArrays& outputs) {
       Json& numbers = output["values"] = Json::array();
       for (const float value : *floats) numbers.push_back(finite_or_null(value));
     }
+    if (!output.contains("values")) output["truncated"] = true;
   }
   for (const NamedValue& value : outputs.named) json["values"][value.name] = finite_or_null(value.value);
   for (const NamedValue& value : outputs.named)

@@ -28,10 +28,6 @@ ModelResult kept_result(const TensorSet& answer) {
   ModelResult result = decode_result(signature_by_names(answer), outputs, {});
   if (auto* detections = std::get_if<Detections>(&result))
     std::erase_if(detections->frames[0].boxes, [](const Detection& box) { return box.prediction.score == double{kMissing}; });
-  // In this file only arrays of floats have values.
-  if (auto* arrays = std::get_if<OutputArrays>(&result))
-    for (OutputArrays::Array& array : arrays->arrays)
-      if (array.spec.dtype != DType::kFloat32) array.values = {};
   return rounded(std::move(result));
 }
 

@@ -312,7 +312,7 @@ Rows request_rows() {
        }, kHwaccel, kNone, kPrivateSafe},
       {"--drop", kAtRun | kAtWatch | kAtTiles | kTask, kWord, "RULE:{none,oldest,newest}",
        "Which frames to drop when the source is too fast: none (frames wait), oldest (keep the latest) or newest (keep the "
-       "queue). Default: frames wait, but a video file plays in real time; `none` reads all of its frames",
+       "queue). Default: frames wait. A video file with a rate plays in real time, unless `none` is given",
        read_drop, kNone, kNone, kPrivateSafe},
   };
 }

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <type_traits>
 #include <utility>
 
 #include "core/base/limits.h"
 #include "core/image/image.h"
+#include "core/tensor/half.h"
 #include "core/tensor/strings.h"
 #include "models/input/picture_batch.h"
 #include "models/output/boxes.h"
@@ -17,9 +19,6 @@
 namespace tideline {
 namespace {
 
-// Larger arrays are named and not written out: no broker should carry them.
-constexpr std::size_t kArrayValuesMax = 1'000;
-
 template <typename T>
 std::vector<T> values_of(const TensorView& tensor) {
   std::vector<T> values(tensor.bytes.size() / sizeof(T));
@@ -27,14 +26,55 @@ std::vector<T> values_of(const TensorView& tensor) {
   return values;
 }
 
-std::optional<std::vector<std::string>> few_strings_of(const TensorView& tensor) {
-  constexpr std::size_t kStringBytesMax = 64'000;
-  if (tensor.bytes.size() > kStringBytesMax) return std::nullopt;
-  const auto elements = strings_of(tensor);
-  if (!elements || elements->size() > kArrayValuesMax) return std::nullopt;
-  std::vector<std::string> strings;
-  for (const std::string_view element : *elements) strings.push_back(valid_utf8(element));
-  return strings;
+template <typename To, typename From>
+std::vector<To> values_as(const TensorView& tensor) {
+  const std::vector<From> values = values_of<From>(tensor);
+  return {values.begin(), values.end()};
+}
+
+std::vector<float> widened(const TensorView& tensor, float (*widen)(std::uint16_t)) {
+  std::vector<float> values;
+  for (const std::uint16_t bits : values_of<std::uint16_t>(tensor)) values.push_back(widen(bits));
+  return values;
+}
+
+decltype(OutputArrays::Array::values) numbers_of(const TensorView& tensor) {
+  switch (tensor.spec->dtype) {
+    case DType::kFloat32: return values_of<float>(tensor);
+    case DType::kFloat64: return values_as<float, double>(tensor);
+    case DType::kFloat16: return widened(tensor, float_from_float16);
+    case DType::kBfloat16: return widened(tensor, float_from_bfloat16);
+    case DType::kBool:
+    case DType::kUint8: return values_as<std::int64_t, std::uint8_t>(tensor);
+    case DType::kInt8: return values_as<std::int64_t, std::int8_t>(tensor);
+    case DType::kUint16: return values_as<std::int64_t, std::uint16_t>(tensor);
+    case DType::kInt16: return values_as<std::int64_t, std::int16_t>(tensor);
+    case DType::kUint32: return values_as<std::int64_t, std::uint32_t>(tensor);
+    case DType::kInt32: return values_as<std::int64_t, std::int32_t>(tensor);
+    case DType::kInt64: return values_of<std::int64_t>(tensor);
+    case DType::kUint64: {
+      std::vector<std::int64_t> values = values_of<std::int64_t>(tensor);
+      if (std::ranges::any_of(values, [](std::int64_t value) { return value < 0; }))
+        return values_as<float, std::uint64_t>(tensor);
+      return values;
+    }
+    default: return {};
+  }
+}
+
+// With its values if `room` has as many left. A byte of text counts as one.
+OutputArrays::Array array_of(const TensorView& tensor, std::size_t& room) {
+  OutputArrays::Array array{.spec = *tensor.spec};
+  const std::size_t count = tensor.bytes.size() / std::max<std::size_t>(1, element_bytes(array.spec.dtype));
+  if (count > room) return array;
+  room -= count;
+  if (array.spec.dtype != DType::kString) {
+    array.values = numbers_of(tensor);
+  } else if (const auto elements = strings_of(tensor)) {
+    array.strings.emplace();
+    for (const std::string_view element : *elements) array.strings->push_back(valid_utf8(element));
+  }
+  return array;
 }
 
 // In the image and not beyond its edges; unchanged where there is no image.
@@ -56,8 +96,8 @@ class ResultDecoder {
     if (outputs_.size() != output_count(last.kind)) return arrays();
     switch (last.kind) {
       case OutputKind::kBoxes:
-      case OutputKind::kNms: return detections<Box>();
-      case OutputKind::kTextBoxes: return detections<TextBox>();
+      case OutputKind::kNms: return detections<Box>(last);
+      case OutputKind::kTextBoxes: return detections<TextBox>(last);
       case OutputKind::kTopk: return topk(last.k);
       case OutputKind::kArgmax: return argmax();
       case OutputKind::kCtc: return text();
@@ -74,7 +114,7 @@ class ResultDecoder {
   }
 
   template <typename Row>
-  Detections detections() const {
+  Detections detections(const OutputStep& step) const {
     const std::vector<Row> rows = values_of<Row>(outputs_[0]);
     const std::vector<std::int64_t>& shape = outputs_[0].spec->shape;
     Detections result{.is_batch = shape.size() == 3, .is_in_image = !pictures_.empty()};
@@ -89,8 +129,14 @@ class ResultDecoder {
         frame.size = Detections::Size{picture->width, picture->height};
       }
       const std::size_t each = rows.size() / count;
-      for (std::size_t row = i * each; row < (i + 1) * each; ++row)
-        if (!result.is_batch || rows[row].score != kMissing) frame.boxes.push_back(detection_of(rows[row], picture));
+      std::vector<Row> found;
+      for (const Row& row : std::span(rows).subspan(i * each, each))
+        if (!result.is_batch || row.score != kMissing) found.push_back(row);
+      frame.is_truncated = found.size() >= boxes_max_of(step);
+      if constexpr (std::is_same_v<Row, Box>)
+        if (step.kind == OutputKind::kBoxes)
+          found = without_second_labels(std::span(found).first(std::min(found.size(), boxes_max_of(step))));
+      for (const Row& row : found) frame.boxes.push_back(detection_of(row, picture));
     }
     return result;
   }
@@ -185,19 +231,14 @@ class ResultDecoder {
   OutputArrays arrays() const {
     OutputArrays result;
     const TensorView* reason = nullptr;
+    std::size_t room = kResultValuesMax;
     for (const TensorView& output : outputs_) {
       if (is_reason(output)) {
         reason = &output;
         continue;
       }
       if (output.spec->name == kFieldsOutput && !signature_.reason_fields.empty() && !signature_.named_values.empty()) continue;
-      OutputArrays::Array& array = result.arrays.emplace_back();
-      array.spec = *output.spec;
-      if (array.spec.dtype == DType::kString) array.strings = few_strings_of(output);
-      if (array.spec.dtype == DType::kFloat32 && output.bytes.size() <= kArrayValuesMax * sizeof(float))
-        array.values = values_of<float>(output);
-      if (array.spec.dtype == DType::kInt64 && output.bytes.size() <= kArrayValuesMax * sizeof(std::int64_t))
-        array.values = values_of<std::int64_t>(output);
+      result.arrays.push_back(array_of(output, room));
     }
     for (const ValueSection& section : signature_.named_values) {
       const double value = to_float_digits(value_in(section, outputs_));

@@ -32,6 +32,46 @@ std::optional<std::string> answer_json(const LoadedModel& loaded, const std::vec
   return result_json(result).dump();
 }
 
+json decoded(const char* steps, Tensor output) {
+  ModelSignature signature;
+  if (steps != nullptr) signature.steps = parse_output_steps(steps).value();
+  std::vector<Tensor> outputs;
+  outputs.push_back(std::move(output));
+  return json::parse(result_json(decode_result(signature, outputs, {})).dump());
+}
+
+TEST(DecodeResult, ArraysOfEveryTypeHaveAllTheirValues) {
+  const auto values = [](Tensor output) { return decoded(nullptr, std::move(output))["outputs"][0]["values"]; };
+  EXPECT_EQ(values(tensor(DType::kFloat32, {4096}, std::vector(4096, 0.5F))), json(std::vector(4096, 0.5)));
+  EXPECT_EQ(values(tensor<std::uint16_t>(DType::kFloat16, {2}, {0x3c00, 0xc000})), json({1, -2}));
+  EXPECT_EQ(values(tensor<std::uint16_t>(DType::kBfloat16, {1}, {0x3fc0})), json({1.5}));
+  EXPECT_EQ(values(tensor<double>(DType::kFloat64, {1}, {-0.25})), json({-0.25}));
+  EXPECT_EQ(values(tensor<std::uint8_t>(DType::kUint8, {2}, {0, 255})), json({0, 255}));
+  EXPECT_EQ(values(tensor<std::int8_t>(DType::kInt8, {1}, {-3})), json({-3}));
+  EXPECT_EQ(values(tensor<std::int32_t>(DType::kInt32, {1}, {-70000})), json({-70000}));
+  EXPECT_EQ(values(tensor<std::uint64_t>(DType::kUint64, {1}, {std::uint64_t{1} << 63})), json({0x1p63}));
+}
+
+TEST(DecodeResult, AnObjectHasOneLabelAlsoWithoutSuppression) {
+  // A car that is also a truck, and a rider on a bicycle.
+  const std::vector<float> rows{44, 14, 56, 44, 0.9F, 0, 4, 30, 30, 50, 0.8F, 2, 43, 24, 57, 50, 0.8F, 1, 4, 29, 31, 50, 0.6F, 3};
+  const json boxes =
+      decoded(R"([{"boxes": {"format": "detections", "score": 0.5}}])", tensor(DType::kFloat32, {4, 6}, rows))["boxes"];
+  std::vector<int> classes;
+  for (const json& box : boxes) classes.push_back(box["class"]);
+  EXPECT_EQ(classes, (std::vector{0, 2, 1}));
+}
+
+TEST(DecodeResult, BoxesThatReachTheirLimitSaySo) {
+  const auto is_truncated = [](const char* steps, std::int64_t boxes) {
+    return decoded(steps, tensor(DType::kFloat32, {boxes, 6}, std::vector(static_cast<std::size_t>(boxes) * 6, 0.5F)))
+        .contains("truncated");
+  };
+  EXPECT_FALSE(is_truncated(R"([{"nms": {"iou": 0.5}}])", 9999));
+  EXPECT_TRUE(is_truncated(R"([{"nms": {"iou": 0.5}}])", 10000));
+  EXPECT_TRUE(is_truncated(R"([{"nms": {"iou": 0.5, "boxes": 100}}])", 100));
+}
+
 class AnswerJson : public testing::Test {
  protected:
   void SetUp() override {

@@ -97,15 +97,16 @@ TEST(EventJson, OfTextBoxes) {
   EXPECT_THAT((std::array{text.x1, text.y1, text.x2, text.y2}), testing::ElementsAre(40, 0, 360, 200));
 }
 
-TEST(EventJson, OfArraysHasTheValuesOfSmallOnesUnrounded) {
+TEST(EventJson, OfArraysHasAllValuesUnroundedOrSaysThatItHasNot) {
   InferResponse response;
   EXPECT_EQ(answer_text(door_with(kDetector), response), R"("answer":{"outputs":[]}})");
   add_output<float>(response, "a", {2}, {0.1F, INFINITY});
   add_output<std::int64_t>(response, "b", {1}, {-3});
-  add_output<float>(response, "c", {1001}, std::vector<float>(1001));
-  EXPECT_EQ(answer_text(door_with(nullptr), response),
-            R"("answer":{"outputs":[{"name":"a","type":"float32","shape":[2],"values":[0.10000000149011612,null]},)"
-            R"({"name":"b","type":"int64","shape":[1],"values":[-3]},{"name":"c","type":"float32","shape":[1001]}]}})");
+  add_output<float>(response, "c", {kResultValuesMax}, std::vector<float>(kResultValuesMax));
+  EXPECT_EQ(
+      answer_text(door_with(nullptr), response),
+      R"("answer":{"outputs":[{"name":"a","type":"float32","shape":[2],"values":[0.10000000149011612,null]},)"
+      R"({"name":"b","type":"int64","shape":[1],"values":[-3]},{"name":"c","type":"float32","shape":[8388608],"truncated":true}]}})");
 }
 
 TEST(MakeEvent, TakesTheFrameFromTheSnapshotOrFromTheInputs) {

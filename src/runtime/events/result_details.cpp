@@ -199,6 +199,16 @@ std::string write_result_details(const FrameInfo& frame, const InferResponse& re
     added.set_why(second->why);
     if (second->result) std::visit([&](const auto& result) { put(result, added); }, *second->result);
   }
+  // An array without values says that it is truncated; details that are too large would be refused with their result.
+  if (message.ByteSizeLong() > kResultDetailsBytesMax)
+    for (SecondMessage& second : *message.mutable_second())
+      if (second.has_arrays())
+        for (ArrayMessage& array : *second.mutable_arrays()->mutable_arrays()) {
+          array.clear_values();
+          array.clear_floats();
+          array.clear_integers();
+          array.clear_strings();
+        }
   return message.SerializeAsString();
 }
 

@@ -48,9 +48,9 @@ bool is_our_json(const fs::path& path) {
   if (!text) return false;
   const auto json = nlohmann::json::parse(*text, nullptr, false);
   if (!json.is_object() || json.empty()) return false;
-  constexpr std::array<std::string_view, 14> kKeys{"coordinates", "picture",    "pictures", "boxes",    "classes",
+  constexpr std::array<std::string_view, 15> kKeys{"coordinates", "picture",    "pictures", "boxes",    "classes",
                                                    "rows",        "exit",       "gate",     "repeated", "age_ms",
-                                                   "text",        "text_score", "shared",   "variant"};
+                                                   "text",        "text_score", "shared",   "variant",  "truncated"};
   return std::all_of(json.items().begin(), json.items().end(),
                      [&](const auto& item) { return std::find(kKeys.begin(), kKeys.end(), item.key()) != kKeys.end(); });
 }

@@ -8,12 +8,12 @@
 
 #include "core/base/guard.h"
 #include "core/base/hash.h"
-#include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/environment.h"
 #include "core/platform/user_folder.h"
 #include "core/platform/wall_time.h"
+#include "models/load/image_folder.h"
 #include "models/load/inputs.h"
 #include "models/signal/wav.h"
 
@@ -45,7 +45,7 @@ bool is_recording(const std::string& address) {
 }
 
 Result<Recordings> list_recordings(const std::string& folder) {
-  TIDELINE_TRY(const std::vector<UserEntry> entries, list_user_folder(folder, {.entries_max = limits::kTrainPicturesMax}));
+  TIDELINE_TRY(const std::vector<UserEntry> entries, input_tree(folder));
   Recordings found;
   std::vector<std::string> others;
   for (const UserEntry& entry : entries) {

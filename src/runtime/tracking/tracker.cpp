@@ -31,8 +31,6 @@ constexpr double kOtherLabelFactor = 0.5;
 // A label replaces the present one when it has this many times its votes.
 constexpr double kLabelLead = 1.5;
 constexpr std::size_t kVotesMax = 8;
-// A box that overlaps a tracked one so much is the same object under a second label.
-constexpr double kDuplicateOverlap = 0.7;
 
 // Two frames at 5 a second, five at 25.
 constexpr std::int64_t kConfirmMs = 150;
@@ -40,6 +38,8 @@ constexpr std::int64_t kUnconfirmedHoldMs = 400;
 // An object that vanishes where it has long stood is probably hidden. It is held for a part of that time, up to a limit.
 constexpr std::int64_t kRestPerHold = 4, kHoldMsMax = 30'000;
 constexpr double kRestOverlap = 0.5;
+// A track that overlaps the place of its last rest so much has not left it.
+constexpr double kReturnOverlap = 0.7;
 // An object that has stood this long has rested. It sets off at no more than this many heights of its box per second.
 constexpr std::int64_t kRestedMs = 1'000;
 constexpr double kStartSpeedMax = 1.5;
@@ -113,7 +113,7 @@ void take_box(Track& track, Candidate& box, std::int64_t now_ms) {
     if (has_rested(track)) track.departure = {track.rest, now_ms};
     track.rest = {box.rect, now_ms};
   }
-  if (track.departure && overlap(track.departure->from.place, box.rect) > kDuplicateOverlap)
+  if (track.departure && overlap(track.departure->from.place, box.rect) > kReturnOverlap)
     track.rest = std::exchange(track.departure, std::nullopt)->from;
   track.previous = std::exchange(track.last, box.rect);
   track.last_ms = now_ms;
@@ -213,13 +213,6 @@ bool has_left_image(const Track& track, const Rect& expected, const std::optiona
   return expected.x < 0 || expected.x * size->height > size->width || expected.y < 0 || expected.y > 1;
 }
 
-void drop_duplicates(std::vector<Candidate>& boxes, const Candidate& tracked) {
-  for (Candidate& box : boxes)
-    if (!box.is_taken && overlap(box.rect, tracked.rect) > kDuplicateOverlap &&
-        !is_same_label(*box.prediction, *tracked.prediction))
-      box.is_taken = true;
-}
-
 // A box that no track has taken, at the place that a track has just left: the object never left. Its track returns, and whatever
 // the track has followed meanwhile gets a track of its own.
 void undo_departures(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::int64_t now_ms, std::uint64_t& last_id) {
@@ -304,9 +297,6 @@ void Tracker::update(const Frame& frame) {
     const double shared = overlap(expected, box.rect);
     return std::max(is_high(box) ? shared * box.score - kUnconfirmedMin : 0, (shared - kSecondPassMin) * box.score);
   });
-  const std::vector<Candidate> matched = boxes;
-  for (const Candidate& box : matched)
-    if (box.is_taken) drop_duplicates(boxes, box);
   // An object whose scores have been too low for a track is not one that is missing elsewhere.
   for (Candidate& box : boxes)
     box.is_untracked_object = !box.is_taken && std::ranges::any_of(untracked_, [&](const std::vector<Rect>& earlier) {
@@ -343,7 +333,6 @@ void Tracker::update(const Frame& frame) {
   for (Candidate& box : boxes) {
     if (box.is_taken || !is_high(box) || box.is_followed) continue;
     take_box(tracks_.emplace_back(++last_id_, box.rect, now), box, now);
-    drop_duplicates(boxes, box);
   }
   untracked_[1] = std::exchange(untracked_[0], {});
   for (const Candidate& box : boxes)
