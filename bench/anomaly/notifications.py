@@ -13,6 +13,7 @@ import re
 import sys
 import threading
 from collections import Counter
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import ClassVar
 
@@ -20,15 +21,15 @@ from alarms import take_events, train, write
 from harness import Workspace
 from recordings import SETS, Replay, unix_time
 
+WEEK_S = 7 * 86_400
 COLUMNS = ("messages", "ringing", "false", "digests", "faults", "told within 1 h", "told")
 
 
 class Phone(http.server.BaseHTTPRequestHandler):
-    messages: ClassVar[list[tuple[float, bool]]] = []  # the minute, and whether it rings
+    messages: ClassVar[list[tuple[str, bool]]] = []  # the text, and whether it rings
 
     def do_POST(self) -> None:
-        ((day, time),) = re.findall(r"\(as of (\S+) (\S+)\)$", self.rfile.read(int(self.headers["Content-Length"])).decode())
-        self.messages.append((unix_time(f"{day}T{time}:00.000Z") // 60, "X-Priority" not in self.headers))
+        self.messages.append((self.rfile.read(int(self.headers["Content-Length"])).decode(), "X-Priority" not in self.headers))
         self.send_response(200)
         self.end_headers()
 
@@ -36,18 +37,31 @@ class Phone(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def count(work: Workspace, replay: Replay, port: int) -> Counter[str]:
-    write(work.folder / "later.csv", replay.rows)
+def notify(work: Workspace, replay: Replay, port: int, shift: int, *options: str) -> list[tuple[str, bool]]:
+    write(work.folder / "later.csv", [(at + shift, values) for at, values in replay.rows])
     Phone.messages.clear()
-    work.tideline("run model/model.onnx --threads 1 --events", f"{{post: 'http://127.0.0.1:{port}/', format: ntfy}}",
-                  "--events", "{file: starts.jsonl, changes: true, cooldown: 1ms}",
+    work.tideline("run model/model.onnx --threads 1 --events", f"{{post: 'http://127.0.0.1:{port}/', format: ntfy}}", *options,
                   "--input", "{file: later.csv, sensor: none, clock: unix}")
+    return list(Phone.messages)
+
+
+def minute_of(text: str) -> float:
+    ((day, clock),) = re.findall(r"\(as of (\S+) (\S+)\)$", text)
+    return unix_time(f"{day}T{clock}:00.000Z") // 60
+
+
+def count(work: Workspace, replay: Replay, port: int) -> Counter[str]:
+    # Old messages have their date, and those of a replay in the future ring as they would live.
+    weeks = math.ceil((datetime.now(UTC).timestamp() - replay.rows[0][0]) / WEEK_S) + 1
+    live = notify(work, replay, port, weeks * WEEK_S)
+    dated = notify(work, replay, port, 0, "--events", "{file: starts.jsonl, changes: true, cooldown: 1ms}")
     row_at = {time: row for row, (time, _) in enumerate(replay.rows)}
     times = [unix_time(event["time"]) for event in take_events(work.folder / "starts.jsonl")]
     starts, normal = {row_at[time]: time // 60 for time in times}, replay.normal_rows()
     total: Counter[str] = Counter()
     delays: dict[int, float] = {}
-    for minute, rings in Phone.messages:
+    for (text, _), (_, rings) in zip(dated, live, strict=True):
+        minute = minute_of(text)
         told = {row: minute - start for row, start in starts.items() if start <= minute and row not in delays}
         delays |= told
         total.update(messages=1, ringing=rings, false=rings and normal.issuperset(told), digests=bool(told) and not rings)

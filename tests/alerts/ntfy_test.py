@@ -59,7 +59,7 @@ class Ntfy(Case):
     def test_the_guide(self):
         self.reader.follow(GUIDE)
         (message,) = self.messages("door")
-        self.assertRegex(message["message"], r"^clip: person at \d\d:\d\d$")
+        self.assertRegex(message["message"], r"^clip: person appeared at \d\d:\d\d$")
         self.assertEqual(self.picture(message).size, reader_files.PHOTO_SIZE)
 
         night = next(body for language, body in code_blocks(GUIDE) if language == "yaml")

@@ -93,7 +93,7 @@ class Webhooks(Case):
         headers, body = self.wait_for("node")[0]
         self.assert_jpeg(body)
         self.assertRegex(base64.b64decode(headers["X-Message"].split("?")[3]), rb"^door: person appeared at (23|00):\d\d$")
-        self.assertRegex(self.wait_for("text")[0][1], rb"^door: person at (23|00):\d\d$")
+        self.assertRegex(self.wait_for("text")[0][1], rb"^door: person appeared at (23|00):\d\d$")
         for path, count in (("small", 1), ("plain", 10), ("node-plain", 10)):
             for _, body in self.wait_for(path, count):
                 self.assertNotIn("snapshot", json.loads(body))

@@ -141,8 +141,15 @@ Result<std::vector<std::string>> commit_staged_edit(const Context& context, cons
   return watch::check_and_commit({.control = {.cancel = context.interrupted}, .access = context.access()}, host, *edit, check);
 }
 
-// Returns the number of lost events.
-std::uint64_t print_final_counters(const Context& context, const fleet::FleetView& view, bool is_temporary) {
+// Of a lasting site, with those that its earlier runs have lost.
+std::uint64_t undelivered_events(const fleet::FleetView& view, bool with_queued) {
+  std::uint64_t count = 0;
+  for (const answers::SinkStatus& sink : view.sinks)
+    count += sink.lost + (with_queued && sink.kind != "orphan" ? sink.queued : 0);
+  return count;
+}
+
+void print_final_counters(const Context& context, const fleet::FleetView& view, bool is_temporary) {
   const auto print = [&](const std::string& line) {
     if (!context.quiet) fmt::print(stderr, "{}\n", printable(line, kMessageBytesMax));
   };
@@ -152,13 +159,10 @@ std::uint64_t print_final_counters(const Context& context, const fleet::FleetVie
     print(fmt::format("frames of {}: {} processed ({} late), {} dropped, {} failed", task.task.name, totals.latency.count(),
                       totals.late - std::min(totals.late, totals.failed), totals.dropped, totals.failed));
   }
-  std::uint64_t lost = 0;
   for (answers::SinkStatus sink : view.sinks) {
     if (is_temporary) sink.lost += std::exchange(sink.queued, 0);
-    lost += sink.lost;
     print("events to " + answers::summary_line(sink));
   }
-  return lost;
 }
 
 // A reload after which the coordinator may have to start again. Its caller gets the reply first.
@@ -231,6 +235,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   TIDELINE_TRY(const auto coordinator,
                fleet::Coordinator::start(std::move(setup), *transport, Control{.cancel = context.interrupted}));
   tried.keep_versions();
+  const std::uint64_t lost_before = undelivered_events(*coordinator->view(), false);
   PageFollower follower(page.get(), *coordinator,
                         [&](const fleet::Fleet& site) { return plan_options(site, arguments.plan, context.interrupted); });
   auto reloader = std::make_unique<fleet::Reloader>(
@@ -327,10 +332,9 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   reloader.reset();
   (void)coordinator->stop();
   report_news(coordinator->take_news(), page.get());
-  const std::uint64_t lost = print_final_counters(context, *coordinator->view(), arguments.is_temporary);
-  // The counters of a lasting site include its earlier runs.
-  if (arguments.is_temporary && is_complete && lost > 0)
-    return Error{ErrorCode::kDisconnected, fmt::format("{} of the events were not delivered", lost)};
+  print_final_counters(context, *coordinator->view(), arguments.is_temporary);
+  if (const std::uint64_t undelivered = undelivered_events(*coordinator->view(), true); is_complete && undelivered > lost_before)
+    return Error{ErrorCode::kDisconnected, fmt::format("{} of the events were not delivered", undelivered - lost_before)};
   return {};
 }
 

@@ -83,6 +83,10 @@ Status report_trial(Context& context, const LocalFleetArguments& arguments, cons
   }
   if (!context.quiet)
     for (const std::string& line : facts.run.sinks) fmt::print(stderr, "events to {}\n", printable(line, kMessageBytesMax));
+  if (facts.run.undelivered > 0) {
+    fmt::print(stderr, "tideline: {} of the events were not delivered\n", facts.run.undelivered);
+    context.exit_code = kExitUnreachable;
+  }
   for (const std::string& news : local.news()) {
     fmt::print(stderr, "tideline: {}\n", news);
     context.exit_code = kExitUnreachable;

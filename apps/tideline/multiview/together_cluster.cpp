@@ -261,8 +261,7 @@ Status run_group(Context& context, const TogetherArguments& arguments) {
   const int stopped = context.exit_code;
   results.run.print(context, folder ? folder->unread() : std::vector<UnreadFile>());
   if (stopped != kExitOk) context.exit_code = stopped;
-  sinks.finish(context);
-  return {};
+  return sinks.finish(context);
 }
 
 }  // namespace tideline::app

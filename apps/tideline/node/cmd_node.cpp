@@ -58,7 +58,7 @@ struct NodeArguments {
   std::string memory;
   std::string request_bytes;
   std::string answers;
-  std::string answers_bytes = "1GB";
+  std::string answers_bytes;
   QuotaArguments quotas;
   std::vector<std::string> shared_caches;
   std::string shared_cache_bytes;
@@ -291,7 +291,9 @@ Status run_node(NodeArguments options, Context& context) {
     node_options.buffers_bytes = std::max(node_options.buffers_bytes, 2 * node_options.request_bytes);
   }
   node_options.answers_folder = options.answers;
-  TIDELINE_TRY(node_options.answers_bytes, parse_bytes(options.answers_bytes));
+  if (!options.answers_bytes.empty()) {
+    TIDELINE_TRY(node_options.answers_bytes, parse_bytes(options.answers_bytes));
+  }
   TIDELINE_TRY(node_options.quotas, quotas_of(options.quotas, node_options));
   Bytes memory = memory_share_bytes();
   if (!options.memory.empty()) {
@@ -426,10 +428,8 @@ void add_node_command(CLI::App& app, Context& context) {
                    "Folder for results delivered to this node (--result-to). Each result is a subfolder with output0.npy and so "
                    "on, created atomically (default: keep results in memory)")
       ->type_name("DIR");
-  command
-      ->add_option("--results-bytes,--answers-bytes", options->answers_bytes,
-                   "Maximum size of the stored results; the oldest are deleted first")
-      ->capture_default_str();
+  command->add_option("--results-bytes,--answers-bytes", options->answers_bytes,
+                      "Delete the oldest stored results beyond this size (default: none are deleted)");
   add_quota_options(*command, options->quotas);
   command
       ->add_option("--shared-cache", options->shared_caches,
@@ -467,7 +467,7 @@ void add_node_command(CLI::App& app, Context& context) {
   command
       ->add_option("--cameras", options->cameras,
                    "File of the cameras that this node may read, as NAME: ADDRESS (docs/formats/cameras.md). Fleets refer to "
-                   "them as {camera: NAME}. Their results are queued in the --store folder, up to --results-bytes")
+                   "them as {camera: NAME}. Their results are queued in the --store folder")
       ->type_name("FILE");
   command
       ->add_option("--sinks", options->sinks,

@@ -9,6 +9,7 @@
 #include "control/api/task_events.h"
 #include "core/base/text.h"
 #include "core/endpoints/sink_options.h"
+#include "runtime/sinks/last_deliveries.h"
 
 namespace tideline::app {
 
@@ -27,12 +28,27 @@ Result<RunAnswers> RunAnswers::open(const Context& context, const std::vector<st
   return opened;
 }
 
-void RunAnswers::finish(const Context& context) const {
-  if (!publisher_) return;
+Status RunAnswers::finish(const Context& context) const {
+  if (!publisher_) return {};
+  constexpr std::chrono::milliseconds kLookPeriod{5};
+  for (answers::LastDeliveries deliveries; deliveries.are_pending(publisher_->sink_statuses(), std::chrono::steady_clock::now());)
+    if (context.interrupted.wait_for(kLookPeriod)) break;
   const std::vector<std::string> lines = publisher_->finish();
-  if (context.quiet) return;  // errors and losses still go to the log
-  for (const std::string& line : publisher_->take_news()) fmt::print(stderr, "note: {}\n", printable(line, kMessageBytesMax));
-  for (const std::string& line : lines) fmt::print(stderr, "events to {}\n", printable(line, kMessageBytesMax));
+  // When quiet, errors and losses still go to the log.
+  if (!context.quiet) {
+    for (const std::string& line : publisher_->take_news()) fmt::print(stderr, "note: {}\n", printable(line, kMessageBytesMax));
+    for (const std::string& line : lines) fmt::print(stderr, "events to {}\n", printable(line, kMessageBytesMax));
+  }
+  std::uint64_t lost = 0, queued = 0;
+  for (const answers::SinkStatus& sink : publisher_->sink_statuses()) {
+    lost += sink.lost;
+    if (sink.kind != "orphan") queued += sink.queued;
+  }
+  if (lost + queued == 0) return {};
+  return Error{
+      ErrorCode::kDisconnected,
+      fmt::format("{} of the events were not delivered{}", lost + queued,
+                  queued == 0 ? "" : fmt::format("; the next run with these sinks in this folder sends {} of them", queued))};
 }
 
 }  // namespace tideline::app

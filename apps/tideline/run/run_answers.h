@@ -16,8 +16,9 @@ class RunAnswers {
   static Result<RunAnswers> open(const Context& context, const std::vector<std::string>& answers, const std::string& model);
   EventPublisher* publisher() const { return publisher_.get(); }
   bool uses_standard_output() const { return uses_standard_output_; }
-  // Delivers what is queued while the sinks make progress, and prints their counters on standard error.
-  void finish(const Context& context) const;
+  // Waits for slow sinks until an interruption, and prints their counters on standard error. kDisconnected if events are lost, or
+  // remain in a spool.
+  Status finish(const Context& context) const;
 
  private:
   std::unique_ptr<EventPublisher> publisher_;  // null: nobody asked for it

@@ -177,7 +177,7 @@ Result<RunReport> RunSession::measure(const Hosting& hosting) {
   if (task->second) settings.observe = [this](const InferResponse& response) { count_crops(response); };
   TIDELINE_TRY(RunReport report, run_requests(settings, *task, hosting, StepBar(context_).control()));
   report.unread.insert(report.unread.end(), unread_.begin(), unread_.end());
-  events_.finish(context_);
+  delivered_ = events_.finish(context_);
   if (task->refine) task->refine();
   return report;
 }
@@ -197,6 +197,11 @@ Status RunSession::finish(const RunReport& report, const std::string& emulation,
   std::string skipped;
   for (const auto& [reason, number] : skipped_crops_) skipped += fmt::format(", {} skipped ({})", number, reason);
   if (task->second && !context_.quiet) fmt::print(stderr, "second model: {} crops with a result{}\n", crops_, skipped);
+  // The report may be JSON, so the error goes to standard error alone.
+  if (!delivered_) {
+    fmt::print(stderr, "tideline: {}\n", delivered_.error().message);
+    if (context_.exit_code == kExitOk) context_.exit_code = exit_code_of(delivered_.error());
+  }
   if (crop_failure_.empty()) return finished;
   fmt::print(stderr, "tideline: crops failed, the last one with: {}\n", printable(crop_failure_, kMessageBytesMax));
   if (context_.exit_code == kExitOk) context_.exit_code = kExitFailure;

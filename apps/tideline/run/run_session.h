@@ -56,6 +56,7 @@ class RunSession {
   Context& context_;
   RunArguments arguments_;
   RunAnswers events_;
+  Status delivered_;
   std::optional<TempFolder> results_;  // where only the report or the reader wants them
   std::vector<UnreadFile> unread_;     // images of the input folder in other formats
   std::uint64_t crops_ = 0;

@@ -185,7 +185,7 @@ Status run_serve(ServeArguments arguments, Context& context) {
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("`visits` and `zones` do not apply here: {}", why_absent("--zone", kAtServe))};
   TIDELINE_CHECK_OK(serve_models(arguments, options, context));
-  events.finish(context);
+  (void)events.finish(context);  // Its next start sends what is spooled.
   return {};
 }
 

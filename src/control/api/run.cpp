@@ -186,6 +186,7 @@ class Run {
                           .drop = settings_.drop,
                           .frames = settings_.requests,
                           .duration = bounded_timeout(settings_.duration)};
+    if (settings_.publisher != nullptr) options.must_wait = settings_.publisher->wait_rule(events_);
     if (live_ == nullptr)
       return std::shared_ptr<Source>(
           std::make_shared<ClockSource>(options, std::chrono::steady_clock::now(),

@@ -14,7 +14,7 @@ namespace {
 
 // Events carry the time of the node that read the camera. NTP keeps clocks a hundred times closer than this.
 constexpr Millis kClockTolerance{2000};
-// Too little for a typical segment; and the default of `node --results-bytes`.
+// Too little for a typical segment; and for the results of a long outage.
 constexpr Bytes kDiskBytesMin = 100'000'000;
 constexpr Bytes kDiskBytesLow = 1'000'000'000;
 

@@ -29,7 +29,6 @@
 #include "net/authority/issuer_address.h"
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/camera/first_frame.h"
-#include "runtime/readings/broker_reader.h"
 #include "runtime/sinks/destination.h"
 #include "runtime/sound/sound_input.h"
 
@@ -54,10 +53,10 @@ Status check_access(const std::string& path, int mode) {
                fmt::format("cannot {} {}: {}", mode == R_OK ? "read" : "write to", path, std::strerror(errno))};
 }
 
-Status probe_broker(const AnswerSink& broker, bool is_source, const CancelToken& cancel) {
+Status probe_broker(const AnswerSink& broker, const CancelToken& cancel) {
   answers::MqttConnection::Settings settings{.config = broker, .client_id = answers::random_client_id(), .will_topic = {}};
   TIDELINE_CHECK_OK(answers::MqttConnection::check(settings));
-  const auto connection = is_source ? BrokerReader::connect(settings, cancel) : answers::MqttConnection::open(settings, cancel);
+  const auto connection = answers::MqttConnection::open(settings, cancel);
   if (connection) (*connection)->disconnect();
   if (connection || broker.client_id.empty()) return connection ? Status() : connection.error();
   Error error = connection.error();
@@ -66,7 +65,7 @@ Status probe_broker(const AnswerSink& broker, bool is_source, const CancelToken&
 }
 
 Status probe_sink(const AnswerSink& sink, const CancelToken& cancel) {
-  if (sink.kind == AnswerSink::Kind::kMqtt) return probe_broker(sink, false, cancel);
+  if (sink.kind == AnswerSink::Kind::kMqtt) return probe_broker(sink, cancel);
   if (sink.kind == AnswerSink::Kind::kPost) {
     TIDELINE_CHECK_OK(answers::connection_address(sink));
     for (const std::string* file : {&sink.password_file, &sink.token_file}) TIDELINE_CHECK_OK(answers::read_secret(*file));
@@ -89,7 +88,7 @@ Status probe_sink(const AnswerSink& sink, const CancelToken& cancel) {
 Status probe_source(const fleet::FrameOrigin& frames, const std::string& config, const CancelToken& cancel) {
   if (frames.kind == fleet::FrameOrigin::Kind::kReadings) {
     const series::ReadingSource& source = frames.readings;
-    if (source.kind == series::ReadingSource::Kind::kMqtt) return probe_broker(source.broker, true, cancel);
+    if (source.kind == series::ReadingSource::Kind::kMqtt) return probe_broker(source.broker, cancel);
     return source.kind == series::ReadingSource::Kind::kFile ? check_access(source.target, R_OK) : Status();
   }
   if (std::error_code ignored; std::filesystem::is_directory(frames.text, ignored)) return check_access(frames.text, R_OK);

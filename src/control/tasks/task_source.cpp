@@ -362,6 +362,7 @@ std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTi
   SourceOptions options{.rate_per_s = pace.rate_hz, .drop = rule ? *rule : DropRule::kNone, .duration = timing.duration};
   if (pace.gap) options.gap = [gap = pace.gap] { return std::chrono::duration_cast<Nanos>(gap()); };
   if (feed_) {
+    if (inputs_.publisher) options.must_wait = inputs_.publisher->wait_rule(events_);
     if (auto* const pipe = dynamic_cast<FramePipe*>(feed_.get())) {
       pipe->set_rule(options.drop);
     } else {

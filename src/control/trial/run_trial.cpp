@@ -53,7 +53,10 @@ Result<TrialResult> run_coordinator(CoordinatorSetup setup, Trial trial, const c
     note_node_sinks(*coordinator->view(), node_sinks);
     if (progress.result) {
       progress.result->sinks = coordinator->stop();
-      note_node_sinks(*coordinator->view(), node_sinks);
+      const auto view = coordinator->view();
+      note_node_sinks(*view, node_sinks);
+      for (const answers::SinkStatus& sink : view->sinks)
+        if (!sink.id.empty()) progress.result->undelivered += sink.lost + sink.queued;
       for (const auto& [name, sink] : node_sinks) {
         progress.result->sinks.push_back(node_sink_summary(sink));
         progress.result->node_sinks.push_back(sink);

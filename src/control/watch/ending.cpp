@@ -26,7 +26,7 @@ Result<bool> Ending::has_ended(const fleet::FleetView& view, SteadyTime now) {
                                                        task.task.name, task.frames->why.empty() ? otherwise : task.frames->why)};
   }
   // The last results are due one deadline after the last frame.
-  return now - last_active_ > deadline;
+  return now - last_active_ > deadline && !deliveries_.are_pending(view.sinks, now);
 }
 
 }  // namespace tideline::watch

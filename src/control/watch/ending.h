@@ -2,6 +2,7 @@
 #pragma once
 
 #include "control/coordinator/fleet_view.h"
+#include "runtime/sinks/last_deliveries.h"
 
 namespace tideline::watch {
 
@@ -16,6 +17,7 @@ class Ending {
  private:
   bool is_lasting_;
   SteadyTime last_active_;
+  answers::LastDeliveries deliveries_;
 };
 
 }  // namespace tideline::watch

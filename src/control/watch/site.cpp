@@ -355,7 +355,7 @@ std::string sink_yaml(const AnswerSink& sink) {
   if (sink.picture) keys.emplace_back("picture: true");
   if (sink.home_assistant) keys.emplace_back("home_assistant: true");
   if (sink.notifies()) keys.push_back(fmt::format("format: {}", format_name(sink)));
-  if (sink.is_mqtt5) keys.emplace_back("version: 5");
+  if (!sink.mqtt_version.empty()) keys.push_back("version: " + sink.mqtt_version);
   if (sink.bytes_max != AnswerSink{}.bytes_max) keys.push_back(fmt::format("bytes: {}B", sink.bytes_max));
   for (std::string& key : answers::filter_keys(sink.filter)) keys.push_back(std::move(key));
   return fmt::format("{{{}}}", fmt::join(keys, ", "));

@@ -31,7 +31,7 @@ constexpr std::size_t kClientIdBytesMax = 200;
 constexpr std::string_view kTlsScheme = "mqtts://";
 // Signed tokens reach several kilobytes, and twice that in UTF-16.
 constexpr Bytes kSecretFileBytesMax = 64 << 10;
-constexpr Bytes kPicturesBytesLeast = 1'000'000;
+constexpr Bytes kRetentionBytesMin = 1'000'000;
 // A longer one would hide a new fault for days.
 constexpr std::chrono::hours kCooldownMax{24};
 
@@ -118,9 +118,9 @@ Status read_mqtt_client(YamlMap& map, AnswerSink& sink) {
 Status read_mqtt_session(YamlMap& map, AnswerSink& sink) {
   TIDELINE_CHECK_OK(read_mqtt_client(map, sink));
   const YamlNode version = map.optional("version");
-  TIDELINE_TRY(const std::string protocol, version.text_or("3.1.1"));
-  if (protocol != "3.1.1" && protocol != "5") return version.error("expected 3.1.1 or 5: the version of MQTT");
-  sink.is_mqtt5 = protocol == "5";
+  TIDELINE_TRY(sink.mqtt_version, version.text_or(""));
+  if (version.present() && sink.mqtt_version != "3.1.1" && sink.mqtt_version != "5")
+    return version.error("expected 3.1.1 or 5: the version of MQTT");
   return read_credentials(map, sink);
 }
 
@@ -168,10 +168,10 @@ Status read_alert_times(YamlMap& map, AnswerFilter& filter) {
   return {};
 }
 
-Status read_pictures(YamlMap& map, AnswerSink& sink) {
+Status read_retention(YamlMap& map, AnswerSink& sink) {
   const YamlNode bytes = map.optional("bytes");
   TIDELINE_TRY(sink.bytes_max, bytes.bytes_or(sink.bytes_max));
-  if (sink.bytes_max < kPicturesBytesLeast) return bytes.error("expected at least 1MB for images, such as 5GB");
+  if (bytes.present() && sink.bytes_max < kRetentionBytesMin) return bytes.error("expected at least 1MB, such as 5GB");
   return {};
 }
 
@@ -321,7 +321,7 @@ Result<AnswerSink> read_answer_sink(const YamlNode& node, SinkScope* scope) {
   if (is_path && !scheme_of(sink.target).empty()) return place->error("expected a path, found an address: use `post` or `mqtt`");
   if (sink.kind == AnswerSink::Kind::kMqtt) TIDELINE_CHECK_OK(read_mqtt(map, *place, sink));
   if (sink.kind == AnswerSink::Kind::kPost) TIDELINE_CHECK_OK(read_post(map, *place, sink));
-  if (sink.kind == AnswerSink::Kind::kPictures) TIDELINE_CHECK_OK(read_pictures(map, sink));
+  if (is_path && sink.target != "-") TIDELINE_CHECK_OK(read_retention(map, sink));
   TIDELINE_CHECK_OK(read_filter(map, sink.filter));
   TIDELINE_CHECK_OK(read_alert_times(map, sink.filter));
   if (scope != nullptr) {

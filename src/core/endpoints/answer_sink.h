@@ -50,19 +50,21 @@ struct AnswerSink {
   bool is_mqtts = false;              // the address was written with mqtts://
   std::string certificate_file = {};  // the client's, with its chain; empty: none
   std::string key_file = {};
-  std::string client_id = {};   // empty: generated
-  bool picture = false;         // the marked picture stands on TOPIC/picture; of HTTP, it is in the request
-  bool home_assistant = false;  // it finds the tasks by itself (task_states.h)
-  bool is_mqtt5 = false;
+  std::string client_id = {};     // empty: generated
+  bool picture = false;           // the marked picture stands on TOPIC/picture; of HTTP, it is in the request
+  bool home_assistant = false;    // it finds the tasks by itself (task_states.h)
+  std::string mqtt_version = {};  // "5" or "3.1.1"; empty: the newest that the broker speaks
   // Of HTTP:
   enum class Format : std::uint8_t { kJson, kNtfy, kChat };
   Format format = Format::kJson;
-  // Of pictures: the oldest go.
-  Bytes bytes_max = 1'000'000'000;
+  // Of files and pictures: the retention, beyond which the oldest are deleted. 0: none.
+  Bytes bytes_max = 0;
   AnswerFilter filter;
 
   // It sends sentences to people.
   bool notifies() const { return format != Format::kJson; }
+  // Those of a notification are all that it sends of a camera.
+  bool wants_visits() const { return filter.visits || notifies(); }
   bool wants_pictures() const { return picture || kind == Kind::kPictures; }
   bool uses_mqtt_tls() const { return is_mqtts || !ca_file.empty() || !certificate_file.empty(); }
   bool operator==(const AnswerSink&) const = default;

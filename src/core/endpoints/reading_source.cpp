@@ -65,7 +65,7 @@ Result<ReadingSource> short_source(const std::string& text) {
         "password_file: FILE, ca: FILE}'"};
   TIDELINE_CHECK_OK(check_topic_filter(source.topic));
   source.target = answers::written_target(*broker);
-  source.broker = {.kind = broker->kind, .target = broker->target, .is_mqtts = broker->is_mqtts, .is_mqtt5 = true};
+  source.broker = {.kind = broker->kind, .target = broker->target, .is_mqtts = broker->is_mqtts};
   TIDELINE_CHECK_OK(join_field_topics(source));
   return source;
 }
@@ -78,8 +78,6 @@ Status read_target(const YamlNode& node, YamlMap& map, ReadingSource& source) {
     if (const auto address = parse_address(source.target); !address) return node.error(address.error().message);
   if (source.kind != ReadingSource::Kind::kMqtt) return {};
   TIDELINE_TRY(source.broker, answers::read_broker(map, node));
-  // Only with MQTT 5 can a reader ask for more than a few unacknowledged messages.
-  if (!map.optional("version").present()) source.broker.is_mqtt5 = true;
   const YamlNode topic = map.required("topic");
   TIDELINE_TRY(source.topic, topic.text());
   const Status checked = check_topic_filter(source.topic);

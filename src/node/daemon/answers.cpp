@@ -10,11 +10,13 @@
 #include <sys/stat.h>
 
 #include "core/base/limits.h"
+#include "core/platform/disk_room.h"
 #include "core/platform/files.h"
 #include "core/platform/private_folders.h"
 #include "core/platform/wall_time.h"
 #include "core/tensor/npy.h"
 #include "node/daemon/kept_event.h"
+#include "node/daemon/options.h"
 #include "node/daemon/quotas.h"
 
 namespace tideline {
@@ -69,7 +71,7 @@ Result<std::unique_ptr<KeptAnswers>> KeptAnswers::open(const std::string& folder
     if (wrong != std::errc{} || stop != name.data() + name.size() || entry->path() != fs::path(answers->path_of(number)))
       continue;
     answers->last_ = std::max(answers->last_, number);
-    if (!is_answer(*entry)) continue;
+    if (folder_bytes == kNoRetention || !is_answer(*entry)) continue;
     answers->written_.push_back({number, folder_size(entry->path())});
     answers->written_bytes_ += answers->written_.back().bytes;
   }
@@ -80,6 +82,7 @@ Result<std::unique_ptr<KeptAnswers>> KeptAnswers::open(const std::string& folder
 }
 
 std::vector<std::uint64_t> KeptAnswers::add_written(const Written& result) {
+  if (folder_bytes_ == kNoRetention && (result.owner.empty() || quota_ == default_quota(kNoRetention))) return {};
   const std::lock_guard lock(mutex_);
   written_.push_back(result);
   written_bytes_ += result.bytes;
@@ -117,6 +120,7 @@ Status KeptAnswers::write(std::uint64_t number, const TensorSet& answer, const s
     fs::remove_all(part, ignored);
     return Error{ErrorCode::kOverloaded, "cannot write the result to the node's result folder: " + why};
   };
+  if (!check_disk_room(folder_, answer.total_bytes())) return failed("the disk is full");
   std::error_code error;
   fs::remove_all(part, error);  // of a node that was killed while it wrote
   if (::mkdir(part.c_str(), is_shared_with_group(fs::path(path).parent_path()) ? 0750 : 0700) != 0)

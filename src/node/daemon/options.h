@@ -22,6 +22,9 @@
 
 namespace tideline {
 
+// Results are limited by the disk alone.
+inline constexpr Bytes kNoRetention = Bytes{1} << 60;
+
 struct NodeOptions {
   std::string name;
   Address listen;
@@ -43,7 +46,7 @@ struct NodeOptions {
   std::vector<std::string> allow_next;
   // Where answers go that are wanted at this node (node/daemon/answers.h); empty: they stay in memory.
   std::string answers_folder;
-  Bytes answers_bytes = Bytes{1} << 30;
+  Bytes answers_bytes = kNoRetention;
   // Folder of the data that workers of training may read; empty: this node does not train. And the program that they are.
   std::string train_folder;
   std::string train_program = "tideline-train";

@@ -10,6 +10,7 @@
 
 #include "core/base/guard.h"
 #include "core/base/text.h"
+#include "core/platform/disk_room.h"
 #include "core/platform/files.h"
 #include "core/sqlite/database.h"
 #include "node/streams/loss_marks.h"
@@ -509,6 +510,12 @@ Status StreamStore::write_changes(SteadyTime until) {
     if (shelf->is_changed || !change.added.empty()) changes.push_back(std::move(change));
   }
   if (changes.empty() && forgotten_.empty()) return {};
+  // The reserve is for definitions, deletions and the last results.
+  if (until != SteadyTime::max() && std::ranges::any_of(changes, [](const auto& change) { return !change.added.empty(); })) {
+    TIDELINE_CHECK_OK(check_disk_room(path_, 0));
+    if (const DiskRoom room = disk_room(path_); room.is_low() && !std::exchange(has_warned_of_disk_, true))
+      log(LogLevel::kWarning, "results that no coordinator fetches will be lost: " + room.describe());
+  }
   TIDELINE_CHECK_OK(file_->write(forgotten_, changes, sync));
   forgotten_.clear();
   for (const StreamFile::Change& change : changes) {

@@ -4,7 +4,7 @@
 //     killed loses that second; one that shuts down loses nothing.
 //   - Over the size limit, the largest backlog drops its oldest results. They are counted as lost and logged. An owner's
 //     streams and results also have a quota, and an owner that adds nothing loses nothing to others.
-//   - While the disk takes nothing, streams and results stay in memory and the write is retried.
+//   - While the disk takes nothing or has only its reserve, streams and results stay in memory and the write is retried.
 //   - A damaged file is set aside. What is readable is copied to a new one, and the rest is counted as lost.
 //   - Each opening starts a new run of every stream, so that run and number identify a result whatever the file has lost.
 //
@@ -134,6 +134,7 @@ class StreamStore {
   SteadyTime ticked_{};
   std::optional<SteadyTime> retry_at_;  // set while the disk takes nothing
   Backoff backoff_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  bool has_warned_of_disk_ = false;
   int read_errors_ = 0;  // in a row
 };
 

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/guard.h"
+#include "core/base/log.h"
 #include "core/base/text.h"
 #include "core/platform/wall_time.h"
 #include "models/model/trackable.h"
@@ -75,7 +76,25 @@ bool EventPublisher::wants_snapshots(const std::string& task, const std::vector<
   const std::shared_lock reading(outlet_mutex_);
   const auto edited = task_zones_.find(task);
   return (edited == task_zones_.end() ? has_zones : !edited->second.empty()) ||
-         std::ranges::any_of(sinks_of(task, sinks), [](const answers::AnswerSink& sink) { return sink.filter.visits; });
+         std::ranges::any_of(sinks_of(task, sinks), &answers::AnswerSink::wants_visits);
+}
+
+std::function<bool()> EventPublisher::wait_rule(const EventSource& from) const {
+  constexpr std::chrono::seconds kWaitLoggedAfter{10};
+  return [this, task = from.task, own = from.sinks, log_at = std::optional<SteadyTime>(), kWaitLoggedAfter]() mutable {
+    const std::shared_lock reading(outlet_mutex_);
+    if (!outlet_) return true;
+    const std::string sink = outlet_->awaited_sink(sinks_of(task, own));
+    if (sink.empty()) {
+      log_at.reset();
+    } else if (!log_at) {
+      log_at = deadline_in(kWaitLoggedAfter);
+    } else if (std::chrono::steady_clock::now() > *log_at) {
+      log_at = SteadyTime::max();
+      log(LogLevel::kWarning, fmt::format("the input of '{}' waits, because {} accepts no events", task, sink));
+    }
+    return !sink.empty();
+  };
 }
 
 void EventPublisher::publish(const EventSource& from, const Completion& done) {
@@ -98,6 +117,7 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   if (id.empty() && tracking.is_needed) id = fmt::format("{}-w{:x}", run_, unpublished_events_++);
   answers::Event event = make_event(from, request, response, latency, std::move(id), with_picture);
   event.has_upstream_copy = !(stored_id.empty() && request.frame.id.empty()) && !publishes_for_node_;
+  event.is_tracked = tracking.is_needed;
   if (tracking.is_needed) tracking_->see(event, tracking.zones, tracking.sinks);
   route_result(event, from, request, response);
   if (is_sensor) watcher_->see_sensor(event, from.signature.named_values);
@@ -111,7 +131,7 @@ void EventPublisher::route(const answers::Event& event, const std::vector<answer
     for (std::size_t i = 0; i < sinks_.size(); ++i) {
       if (std::ranges::find(wanted, sinks_[i]) == wanted.end()) continue;
       // On a node, `visits` may have come from a task's added filter, which is unknown when a crash is recovered.
-      if (event.visit && !sinks_[i].filter.visits && !publishes_for_node_) continue;
+      if (event.visit && !sinks_[i].wants_visits() && !publishes_for_node_) continue;
       if (from != nullptr && !event.is_notice) check_classes(i, *from);
       outlet_->publish(i, event);
     }
@@ -129,8 +149,9 @@ void EventPublisher::route_filtered(const answers::Event& event, const std::vect
     answers::AnswerSink plain = own[k];
     plain.filter = {};
     const auto sink = static_cast<std::size_t>(std::ranges::find(sinks_, plain) - sinks_.begin());
-    // Filters of visits have no state.
-    auto passed = from != nullptr ? from->added_filters[k]->pass(event) : answers::EventFilter(own[k].filter).pass(event);
+    // Visits come without their source, and their filters work without state.
+    auto passed = from != nullptr ? from->added_filters[k]->pass(event)
+                                  : answers::EventFilter(own[k].filter, own[k].notifies()).pass(event);
     if (!passed || sink == sinks_.size()) continue;
     passed->is_filtered = true;
     outlet_->publish(sink, std::move(*passed));
@@ -143,8 +164,11 @@ EventPublisher::Tracking EventPublisher::tracking_of(const EventSource& from) co
   const std::shared_lock reading(outlet_mutex_);
   const auto edited = task_zones_.find(from.task);
   tracking.zones = edited == task_zones_.end() ? from.zones : edited->second;
-  std::ranges::copy_if(sinks_of(from.task, from.sinks), std::back_inserter(tracking.sinks),
-                       [](const answers::AnswerSink& sink) { return sink.filter.visits; });
+  const std::vector<answers::AnswerSink>& sinks = sinks_of(from.task, from.sinks);
+  // The files of a run and the requests of `serve` are separate images, unless zones or `visits` say otherwise.
+  const bool is_scene = from.is_camera || is_site_ || !tracking.zones.empty() ||
+                        std::ranges::any_of(sinks, [](const answers::AnswerSink& sink) { return sink.filter.visits; });
+  if (is_scene) std::ranges::copy_if(sinks, std::back_inserter(tracking.sinks), &answers::AnswerSink::wants_visits);
   const bool has_visits = !tracking.zones.empty() || !tracking.sinks.empty() || (from.is_camera && watches_all_visits());
   tracking.is_watched = has_visits && watches_visits();
   tracking.is_needed = has_visits || (from.is_camera && !from.sinks.empty());

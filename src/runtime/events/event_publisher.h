@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -95,6 +96,10 @@ class EventPublisher {
   bool wants_pictures(const std::vector<answers::AnswerSink>& sinks) const;
   // The same for the watcher's snapshots of visits. `sinks`, `has_zones`: as the task began.
   bool wants_snapshots(const std::string& task, const std::vector<answers::AnswerSink>& sinks, bool has_zones) const;
+
+  // For SourceOptions::must_wait: whether a sink of that source is about to drop events. It logs a long wait. This must outlive
+  // it.
+  std::function<bool()> wait_rule(const EventSource& from) const;
 
   // To those of its sinks that are in from.sinks. REQUIRES: done.response.
   void publish(const EventSource& from, const Completion& done);

@@ -120,7 +120,7 @@ void EventPublisher::use_outlet(std::unique_ptr<answers::Outlet> outlet, std::ve
   for (const HeldEvent& held : std::exchange(held_, {})) {
     const std::vector<answers::AnswerSink>& wanted = sinks_of(held.event.task, held.sinks);
     for (std::size_t i = 0; i < sinks_.size(); ++i)
-      if (std::ranges::find(wanted, sinks_[i]) != wanted.end() && (!held.event.visit || sinks_[i].filter.visits))
+      if (std::ranges::find(wanted, sinks_[i]) != wanted.end() && (!held.event.visit || sinks_[i].wants_visits()))
         outlet_->publish(i, held.event);
   }
   held_end_ = outlet_->published();

@@ -38,6 +38,7 @@ answers::Event make_event(const EventSource& from, const InferRequest& request, 
     if (event.nodes.empty() || event.nodes.back() != stage.node) event.nodes.push_back(stage.node);
   event.origin = response.origin;
   event.model_hash = from.signature.hash;
+  event.is_multi_label = is_multi_label(from.signature);
   for (const MissingNode& missing : response.missing)
     event.missing.push_back({missing.node, printable(missing.why, kWhyBytesMax)});
   // Filters then see the scores that consumers read: 0.7 as a float is below a threshold of 0.7.

@@ -22,6 +22,16 @@ std::vector<ModelSignature::Output> outputs_of(const Chain& chain) {
   return outputs;
 }
 
+bool has_sigmoid_output(const Graph& graph) {
+  OpId maker = graph.outputs.empty() ? kNoOp : graph.tensor(graph.outputs.front()).producer;
+  const auto only_moves = [](const Op& op) {
+    return !op.inputs.empty() && (op.type == "Identity" || op.type == "Cast" || op.type == "Reshape" || op.type == "Flatten" ||
+                                  op.type == "Squeeze" || op.type == "QuantizeLinear" || op.type == "DequantizeLinear");
+  };
+  while (maker != kNoOp && only_moves(graph.op(maker))) maker = graph.tensor(graph.op(maker).inputs.front()).producer;
+  return maker != kNoOp && graph.op(maker).type == "Sigmoid";
+}
+
 Error damaged_signature(std::string_view why) {
   return {ErrorCode::kInvalidArgument, fmt::format("the model signature is damaged: {}", printable(why, 200))};
 }
@@ -66,6 +76,7 @@ Result<ModelSignature> read_signature(const nlohmann::json& json) {
   if (signature.exits.size() + 1 != signature.endings.size()) return damaged_signature("its exits do not match its outputs");
   signature.exit = json.value("exit", "");
   signature.hash = json.value("hash", "");
+  signature.ends_with_sigmoid = json.value("ends_with_sigmoid", false);
   signature.devices = json.value("devices", signature.devices);
   signature.is_probability = json.value("is_probability", signature.is_probability);
   if (signature.is_probability.size() != (signature.devices.empty() ? 0 : signature.endings.size()))
@@ -88,6 +99,8 @@ ModelSignature signature_of(const LoadedModel& loaded) {
   }
   for (const GateSection& gate : loaded.gates) signature.gates.emplace_back(name_of(gate));
   signature.steps = chain.output_steps;
+  signature.ends_with_sigmoid = signature.steps.size() == 1 && signature.steps.front().kind == OutputKind::kTopk &&
+                                has_sigmoid_output(loaded.model.graph());
   signature.labels = loaded.labels;
   signature.named_values = loaded.named_values;
   if (chain.signal && std::ranges::count(signature.endings.front(), kReasonOutput, &ModelSignature::Output::name) > 0)
@@ -105,6 +118,12 @@ ModelSignature signature_of(const LoadedModel& loaded) {
     signature.map_shape = chain.cuts[chain.block_count() - 1].tensors[0].shape;
   }
   return signature;
+}
+
+bool is_multi_label(const ModelSignature& signature) {
+  const std::vector<OutputStep>& steps = signature.steps;
+  if (steps.empty() || steps.back().kind != OutputKind::kTopk) return false;
+  return steps.size() == 1 ? signature.ends_with_sigmoid : steps[steps.size() - 2].kind == OutputKind::kSigmoid;
 }
 
 std::vector<std::string> class_names(const ModelSignature& signature) {
@@ -126,6 +145,7 @@ nlohmann::json signature_json(const ModelSignature& signature) {
   }
   if (!signature.exit.empty()) json["exit"] = signature.exit;
   if (!signature.hash.empty()) json["hash"] = signature.hash;
+  if (signature.ends_with_sigmoid) json["ends_with_sigmoid"] = true;
   if (signature.input) json["input"] = write_input_section(*signature.input);
   if (signature.image_input > 0) json["image_input"] = signature.image_input;
   if (!signature.steps.empty()) json["steps"] = write_output_steps(signature.steps);

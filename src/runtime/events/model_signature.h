@@ -46,11 +46,15 @@ struct ModelSignature {
   std::vector<bool> is_probability = {};  // by ending
   std::string exit = {};                  // the name of ending 0, if the model stops at an exit
   std::string hash = {};                  // ModelVersion::hash; empty in those that releases up to 1.3.0 have stored
+  bool ends_with_sigmoid = false;         // the graph does
   bool operator==(const ModelSignature&) const = default;
 };
 
 // Of the whole model and its exits. Copies the labels: call it once for a model, not for each result.
 ModelSignature signature_of(const LoadedModel& loaded);
+
+// Whether each class has a score of its own, and excludes no other.
+bool is_multi_label(const ModelSignature& signature);
 
 // What the `classes` of a sink can name: labels, and values that have a threshold.
 std::vector<std::string> class_names(const ModelSignature& signature);

@@ -47,6 +47,7 @@ Source::Poll LiveSource::poll_for(Nanos timeout, const CancelToken& stop) {
   if (!std::exchange(is_waiting_, true) && number_ > 0 && period() > Nanos(0) && now > opens_)
     missed_ = static_cast<std::uint64_t>((now - opens_) / period());
   if (now < opens_) return {.again = opens_};
+  if (is_throttled_ && options_.must_wait && options_.must_wait()) return {.again = now + kHeldSourcePeriod};
 
   // A camera that keeps the rate has sent a newer frame by then.
   const auto held_until = [&] { return held_->arrived + period() + period() / 4; };
@@ -105,7 +106,7 @@ Result<SharedInputs> LiveSource::inputs_of(FedFrame& frame) const {
 SourceFrame LiveSource::release(SteadyTime now) {
   FedFrame frame = std::move(*held_);
   held_.reset();
-  const bool is_throttled = frame.kind == FedFrame::Kind::kThrottled;
+  const bool is_throttled = is_throttled_ = frame.kind == FedFrame::Kind::kThrottled;
   // A task's queue has waited for this source too.
   const SteadyTime arrived = std::max(frame.arrived, is_throttled ? opens_ : frame.ticket ? frame.arrived : begin_);
   // Such a frame arrives when the rate admits it, for its time as for its latency.

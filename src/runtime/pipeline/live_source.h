@@ -43,6 +43,7 @@ class LiveSource final : public Source {
   std::uint64_t replaced_ = 0;  // frames since the last one that was sent
   std::uint64_t missed_ = 0;    // slots since then that passed while the pipeline was full
   bool is_waiting_ = false;     // the pipeline has had capacity since then
+  bool is_throttled_ = false;   // the last frame was
   // Slots that passed without any frame. If the reader had stalled, the frames for them show up as replaced ones soon after.
   std::uint64_t empty_ = 0;
   SteadyTime empty_until_ = {};  // after this they were the camera's own gap

@@ -20,6 +20,9 @@ struct SourceFrame {
   std::shared_ptr<FrameTicket> ticket = nullptr;
 };
 
+// How often a source asks SourceOptions::must_wait while it is held.
+inline constexpr std::chrono::milliseconds kHeldSourcePeriod{5};
+
 // Called by one thread at a time, and only while the pipeline has capacity for a frame.
 class Source {
  public:
@@ -39,12 +42,14 @@ class Source {
 class ClockSource final : public Source {
  public:
   using Read = std::function<Result<SharedInputs>(std::uint64_t number)>;
-  ClockSource(const SourceOptions& options, SteadyTime begin, Read read) : clock_(options, begin), read_(std::move(read)) {}
+  ClockSource(const SourceOptions& options, SteadyTime begin, Read read)
+      : clock_(options, begin), read_(std::move(read)), must_wait_(options.must_wait) {}
   Poll poll(const CancelToken& stop) override;
 
  private:
   StreamSource clock_;
   const Read read_;
+  const std::function<bool()> must_wait_;
   std::uint64_t dropped_ = 0;  // already reported
 };
 

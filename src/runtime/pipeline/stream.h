@@ -41,6 +41,8 @@ struct SourceOptions {
   std::function<Nanos()> gap = {};
   std::uint64_t frames = 0;  // the source ends after so many; 0: never
   Nanos duration{0};         // ... and after so long; 0: never
+  // While it returns true, files and throttled writers give no frame; live input is never held. May be empty.
+  std::function<bool()> must_wait = {};
 };
 
 // A source of frames as a state machine. Frame n of a source with a rate arises at start + n / rate, or after n gaps. Not

@@ -65,35 +65,8 @@ BrokerReader::~BrokerReader() {
   thread_.join();
 }
 
-Result<std::unique_ptr<answers::MqttConnection>> BrokerReader::connect(answers::MqttConnection::Settings& settings,
-                                                                       const CancelToken& stop) {
-  auto opened = answers::MqttConnection::open(settings, stop);
-  if (opened || !settings.config.is_mqtt5) return opened;
-  // A broker refuses or ignores a version that it lacks. It may also have stalled or only just started, so MQTT 5 gets a second
-  // chance.
-  // A broker may accept only the configured id, under which a probe would end the session.
-  if (settings.config.client_id.empty()) {
-    answers::MqttConnection::Settings probe{
-        .config = settings.config, .client_id = answers::random_client_id(), .will_topic = {}};
-    probe.config.is_mqtt5 = false;
-    TIDELINE_TRY(const auto older, answers::MqttConnection::open(probe, stop));
-    older->disconnect();
-  }
-  opened = answers::MqttConnection::open(settings, stop);
-  if (opened || stop.cancelled()) return opened;
-  answers::MqttConnection::Settings fallback = settings;
-  fallback.config.is_mqtt5 = false;
-  auto older = answers::MqttConnection::open(fallback, stop);
-  if (older && opened.error().reason == ErrorReason::kBrokerSilent) {
-    log(LogLevel::kWarning, fmt::format("the MQTT broker {} ignores MQTT 5; set `version: 3.1.1` to connect sooner",
-                                        answers::shown(fallback.config)));
-    settings = fallback;
-  }
-  return older;
-}
-
 std::string BrokerReader::read_connection() {
-  const auto opened = connect(settings_, stop_);
+  const auto opened = answers::MqttConnection::open(settings_, stop_);
   if (!opened) return opened.error().message;
   answers::MqttConnection& connection = **opened;
   if (const auto expiry = connection.shortened_expiry();

@@ -32,9 +32,6 @@ class BrokerReader {
 
   // An error for an address, a password file or certificates that can never work.
   static Status check(const answers::AnswerSink& broker);
-  // Falls back to MQTT 3.1.1, and records that in `settings` if the broker ignores MQTT 5.
-  static Result<std::unique_ptr<answers::MqttConnection>> connect(answers::MqttConnection::Settings& settings,
-                                                                  const CancelToken& stop);
   // `session`: hexadecimal digits that name a persistent session, unless the broker has a `client_id`; empty: it is clean.
   // `stale`: filters that it may still have. `listener` must outlive this. Throws std::system_error when the system has no
   // thread.

@@ -14,8 +14,8 @@
 namespace tideline::answers {
 
 struct Alarm {
-  // The last two mean that the source is not checked.
-  enum class Kind : std::uint8_t { kValue, kSilent, kDeadField };
+  // kSilent and kDeadField mean that the source is not checked. kDisk belongs to no source, and goes only to notifications.
+  enum class Kind : std::uint8_t { kValue, kSilent, kDeadField, kDisk };
   Kind kind = Kind::kValue;
   std::string value = {};  // of kValue: its name in model.yaml
   std::string field = {};  // of the readings; empty: unknown
@@ -23,7 +23,7 @@ struct Alarm {
   std::string text = {};                   // what was wrong at its start
   std::optional<AlertReason> reason = {};  // at its start, if the model gives one
 };
-inline constexpr std::array<std::string_view, 3> kAlarmKindNames{"value", "silent", "dead_field"};
+inline constexpr std::array<std::string_view, 4> kAlarmKindNames{"value", "silent", "dead_field", "disk"};
 
 // What one sink is told of an alarm.
 struct AlarmReport {

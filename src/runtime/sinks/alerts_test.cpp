@@ -147,6 +147,82 @@ TEST_F(AlertsTest, ACooldownPassesArrivalsAndAlertsOnly) {
   EXPECT_FALSE(sensors.pass(reading(std::nullopt, 4'000)));
 }
 
+// A notification sink that keeps its memory across restarts, and the tracker's part.
+class NotifiedScene {
+ public:
+  explicit NotifiedScene(AnswerFilter filter) : written_(std::move(filter)) { restart(); }
+  void restart() {
+    filter_ = std::make_unique<EventFilter>(written_, true);
+    filter_->remember_in({.load = [this](const std::string& key) { return stored_[key]; },
+                          .store = [this](const std::string& key, const Counts& counts) { stored_[key] = counts; }});
+  }
+  // Whether it is sent. An empty `reason`: an enter.
+  bool notifies(const std::string& id, const std::string& reason = "") {
+    Event event = with_result({.task = "door", .taken_ms = now_ms_}, one_frame({box_named("car", 0.9)}));
+    event.visit = {.type = reason.empty() ? Visit::Type::kEnter : Visit::Type::kLeave,
+                   .id = id,
+                   .zone = "frame",
+                   .label = "car",
+                   .start_ms = now_ms_,
+                   .reason = reason,
+                   .labels = {{.label = "car"}}};
+    return filter_->pass(event).has_value();
+  }
+  void watch(int seconds) {
+    for (; seconds > 0; --seconds, now_ms_ += 1'000) {
+      Event event = with_result({.task = "door", .taken_ms = now_ms_}, one_frame({box_named("car", 0.9)}));
+      event.is_tracked = true;
+      EXPECT_FALSE(filter_->pass(event)) << "a frame is no visit";
+    }
+  }
+
+ private:
+  AnswerFilter written_;
+  std::map<std::string, Counts> stored_;
+  std::unique_ptr<EventFilter> filter_;
+  std::int64_t now_ms_ = 0;
+};
+
+TEST_F(AlertsTest, EachVisitorIsAnnouncedAndOnlyADepartureIsALeave) {
+  for (const std::string keys : {"score: 0", "visits: true", "changes: true"}) {
+    NotifiedScene scene(filter_of(keys));
+    for (const std::string reason : {"left", "lost", "stopped", "timeout", "crash", "zone_removed"}) {
+      EXPECT_TRUE(scene.notifies(reason)) << keys;
+      scene.watch(5);
+      EXPECT_EQ(scene.notifies(reason, reason), keys != "score: 0" && (reason == "left" || reason == "lost")) << keys << reason;
+    }
+  }
+}
+
+TEST_F(AlertsTest, AParkedCarIsNoNewsAfterAnInterruption) {
+  NotifiedScene scene({});
+  EXPECT_TRUE(scene.notifies("a"));
+  scene.watch(90);
+  EXPECT_FALSE(scene.notifies("a", "timeout"));
+  EXPECT_FALSE(scene.notifies("b")) << "the camera is back";
+  for (const int seconds : {5, 30}) {
+    scene.watch(seconds);
+    scene.restart();
+    EXPECT_FALSE(scene.notifies("c")) << seconds;
+  }
+  EXPECT_TRUE(scene.notifies("d")) << "a second car";
+  scene.restart();
+  scene.watch(10);
+  EXPECT_TRUE(scene.notifies("e")) << "it has come after the restart";
+}
+
+TEST_F(AlertsTest, AClassThatComesAndGoesIsOneArrival) {
+  EventFilter filter({}, true);
+  std::vector<std::int64_t> messages;
+  for (std::int64_t second = 0; second < 400; ++second) {
+    const bool barks = second % 10 == 0 && (second < 200 || second >= 300);
+    if (filter.pass(frame(std::vector<std::string>(barks ? 1 : 0, "dog"), second * 1000),
+                    SteadyTime(std::chrono::seconds(second))))
+      messages.push_back(second);
+  }
+  EXPECT_THAT(messages, testing::ElementsAre(0, 300));
+}
+
 TEST_F(AlertsTest, SettingsAreWrittenBackOrRefused) {
   const AnswerFilter filter = filter_of("hours: [22:00 - 6:00, 12:00-24:00], cooldown: 24h");
   EXPECT_EQ(filter_of(fmt::format("{}", fmt::join(filter_keys(filter), ", "))), filter);
@@ -196,7 +272,7 @@ TEST_F(AlertsTest, APictureIsAddedToTheJson) {
 
 TEST_F(AlertsTest, AnOutageKeepsEveryEventAndALimitedNumberOfPictures) {
   SinkHealth health("hook", "post");
-  EventQueue queue(path("spool"), {.spooled_picture_bytes = 7'000}, health);
+  EventQueue queue(path("spool"), {.loaded_bytes = 7'100}, health);
   const auto picture = std::make_shared<const std::string>(1'000, 'x');
   for (std::uint64_t i = 1; i <= 20; ++i) queue.push({.task = "door", .line = std::to_string(i), .picture = picture}, i);
   ASSERT_TRUE(eventually([&] { return !queue.first_unsecured(); }));

@@ -169,18 +169,18 @@ TEST_F(DeliveryTest, RandomOutagesAndRestartsKeepEveryEventAndItsOrder) {
   EXPECT_EQ(receiver_.accepted(), numbers(0, count));
 }
 
-TEST_F(DeliveryTest, AFullSpoolDropsTheOldestThatAreNotBeingSent) {
+TEST_F(DeliveryTest, ASourceThatWaitsLosesNothingAndLargeEventsStayOnTheDisk) {
   receiver_.go_down();
-  start({.spool_events = 2'000});
-  push(0, 5'000);
-  ASSERT_TRUE(eventually([&] { return health_.status().lost == 3'000; }));
-  EXPECT_THAT(health_.take_news(true), Contains("3000 events for receiver lost: the spool is full (2000 events)"));
+  start({.memory_bytes = 40'000, .loaded_bytes = 2'000});
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_TRUE(eventually([&] { return !delivery_->queue().is_nearly_full(false); }));
+    push(i, i + 1);
+  }
+  ASSERT_TRUE(secures());
   receiver_.come_up();
   ASSERT_TRUE(drains());
-  const std::vector<int> accepted = receiver_.accepted();
-  ASSERT_EQ(accepted.size(), 2'000U);
-  EXPECT_TRUE(std::is_sorted(accepted.begin(), accepted.end()));
-  EXPECT_EQ(std::vector(accepted.end() - 900, accepted.end()), numbers(4'100, 5'000));
+  EXPECT_EQ(receiver_.accepted(), numbers(0, 100));
+  EXPECT_EQ(health_.status().lost, 0U);
 }
 
 TEST_F(DeliveryTest, AFullDiskStopsNothingAndRepeatsNothing) {

@@ -67,7 +67,8 @@ Destination destination_of(const AnswerSink& sink, const std::string& store) {
   std::string what;
   std::string user = sink.user;
   if (sink.kind == AnswerSink::Kind::kFile || sink.kind == AnswerSink::Kind::kPictures) where = stable_path(sink.target, store);
-  if (sink.kind == AnswerSink::Kind::kPictures) user = std::to_string(sink.bytes_max);
+  // Stored counters of a folder without a retention have this name.
+  if (sink.kind == AnswerSink::Kind::kPictures) user = sink.bytes_max == 0 ? "1000000000" : std::to_string(sink.bytes_max);
   if (sink.kind == AnswerSink::Kind::kMqtt) {
     if (const auto address = parse_address(expanded_target(sink))) where = lower_case(to_string(*address));
     what = sink.topic;
@@ -89,7 +90,7 @@ Destination destination_of(const AnswerSink& sink, const std::string& store) {
                        stable_path(sink.key_file, store), sink.client_id);
   return {.key = short_hash({kind_name(sink.kind), where, what}, kKeyDigits),
           .access = short_hash({user, stable_path(sink.password_file, store), stable_path(sink.token_file, store),
-                                stable_path(sink.ca_file, store), sink.is_mqtt5 ? "5" : ""},
+                                stable_path(sink.ca_file, store), sink.mqtt_version == "5" ? "5" : ""},
                                kAccessDigits)};
 }
 

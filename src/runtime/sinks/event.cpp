@@ -95,6 +95,7 @@ std::string event_json(const Event& event) {
   if (event.incident != Event::Update::kNone) json["incident"] = kUpdates.at(static_cast<std::size_t>(event.incident));
   if (event.has_zones)
     for (const ZoneObjects& zone : event.zones) json["zones"][zone.zone] = counts_of(zone);
+  if (event.is_multi_label) json["multi_label"] = true;
   json["answer"] = result_json(*event.result);
   return write_json(json);
 }

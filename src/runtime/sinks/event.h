@@ -46,6 +46,7 @@ struct Event {
   // the JSON omits.
   std::vector<ZoneObjects> zones = {};
   bool has_zones = false;
+  bool is_tracked = false;                 // its source has visits
   std::string sensor = {};                 // of a task with several: its topic, or the value of its sensor column
   std::string file = {};                   // of a recording of sound: its name
   std::optional<double> position_ms = {};  // ... and where in it the window begins
@@ -55,6 +56,7 @@ struct Event {
   std::vector<AlarmReport> reports = {};         // set by a sink's filter; the key `alarms` of the JSON
   std::chrono::milliseconds silence_timeout{0};  // its source is silent after so long without a result; 0: unknown
   bool is_of_readings = false;
+  bool is_multi_label = false;  // its classes do not exclude each other
   // It has no new result and no line, and only brings `alarms` to the filters. `result` is the source's last one.
   bool is_notice = false;
   bool is_filtered = false;    // a task's own filter for a node's sink has passed it

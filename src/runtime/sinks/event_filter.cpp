@@ -11,8 +11,11 @@ namespace tideline::answers {
 namespace {
 
 constexpr std::int64_t kGoneAfterMs = 3'000;
-// With the version of its entries.
-constexpr std::string_view kIncidentPart = "incident 1";
+constexpr std::int64_t kArrivalGoneAfterMs = 60'000;
+// From this score a class of a multi-label result is present, unless the filter has its own.
+constexpr double kPresentScore = 0.5;
+// With the version of their entries.
+constexpr std::string_view kIncidentPart = "incident 1", kRestingPart = "resting 1";
 
 bool is_wanted(const AnswerFilter& filter, const ScoredClass& entry) {
   // An argmax has no score, and passes every threshold.
@@ -36,16 +39,16 @@ bool is_wanted_visitor(const AnswerFilter& filter, const ScoredClass& label) {
 std::optional<Event> pass_visit(const AnswerFilter& filter, Event event) {
   Visit& visit = *event.visit;
   const auto matches = [&](const ScoredClass& label) { return is_wanted_visitor(filter, label); };
-  if (!filter.visits || !wants_visit(filter, visit) || std::ranges::any_of(visit.earlier, matches)) return std::nullopt;
+  if (!wants_visit(filter, visit) || std::ranges::any_of(visit.earlier, matches)) return std::nullopt;
   const std::string label = std::ranges::find_if(visit.labels, matches)->name();
   if (std::exchange(visit.label, label) != label) event.line = event_json(event);
   return event;
 }
 
-// Whether it has removed anything. `has_zones`: otherwise every box is in the whole frame's zone.
-bool remove_unwanted(const AnswerFilter& filter, bool has_zones, ModelResult& result) {
+// Whether it has removed anything from the result of `event`. Without zones, every box is in that of the whole frame.
+bool remove_unwanted(const AnswerFilter& filter, const Event& event, ModelResult& result) {
   const auto is_in_zone = [&](const Detection& box) {
-    if (filter.zones.empty() || !has_zones) return wants_zone(filter, kWholeFrameZone);
+    if (filter.zones.empty() || !event.has_zones) return wants_zone(filter, kWholeFrameZone);
     return std::ranges::any_of(box.zones, [&](const std::string& zone) { return wants_zone(filter, zone); });
   };
   std::size_t removed = 0;
@@ -53,10 +56,17 @@ bool remove_unwanted(const AnswerFilter& filter, bool has_zones, ModelResult& re
     for (Detections::Frame& frame : detections->frames)
       removed += std::erase_if(frame.boxes,
                                [&](const Detection& box) { return !is_wanted(filter, box.prediction) || !is_in_zone(box); });
-  // The best class decides for its row: the others are what the model found less likely.
+  const auto is_absent = [&](const ScoredClass& each) {
+    return !is_wanted(filter, each) || (filter.score == 0 && each.score.value_or(1) < kPresentScore);
+  };
   if (auto* classes = std::get_if<Classes>(&result))
-    for (std::vector<ScoredClass>& row : classes->rows)
-      if (!row.empty() && !is_wanted(filter, row[0])) removed += std::exchange(row, {}).size();
+    for (std::vector<ScoredClass>& row : classes->rows) {
+      // Where classes exclude each other, the best decides for its row: the others are what the model found less likely.
+      if (event.is_multi_label)
+        removed += std::erase_if(row, is_absent);
+      else if (!row.empty() && !is_wanted(filter, row[0]))
+        removed += std::exchange(row, {}).size();
+    }
   return removed > 0;
 }
 
@@ -68,12 +78,8 @@ bool selects_content(const AnswerFilter& filter) {
   return !filter.classes.empty() || filter.score > 0 || filter.changes || filter.needs_tracking();
 }
 
-// Without a cooldown, a count that flickers would notify every few seconds.
 AnswerFilter with_notification_defaults(AnswerFilter filter) {
-  constexpr std::int64_t kNotificationCooldownMs = 60'000;
-  if (filter.visits || filter.changes || filter.cooldown_ms > 0) return filter;
-  filter.changes = true;
-  filter.cooldown_ms = kNotificationCooldownMs;
+  if (!filter.visits && filter.cooldown_ms == 0) filter.changes = true;
   return filter;
 }
 
@@ -192,7 +198,7 @@ std::int64_t FrameClock::advance(std::int64_t taken_ms, SteadyTime arrived) {
 
 bool Changes::has_changed(const Counts& seen, std::int64_t taken_ms, SteadyTime arrived) {
   const std::int64_t now = clock_.advance(taken_ms, arrived);
-  const std::int64_t gone = now - kGoneAfterMs;
+  const std::int64_t gone = now - (only_arrivals_ ? kArrivalGoneAfterMs : kGoneAfterMs);
   const std::int64_t since = std::min(gone, before_ms_.value_or(now));
   before_ms_ = now;
   bool is_more = false;
@@ -210,7 +216,7 @@ bool Changes::has_changed(const Counts& seen, std::int64_t taken_ms, SteadyTime 
     if (!last.empty()) lately[entry->first] = last.size();
     entry = last.empty() ? last_ms_.erase(entry) : std::next(entry);
   }
-  if (!is_more && (seen == reported_ || seen != lately)) return false;
+  if (!is_more && (only_arrivals_ || seen == reported_ || seen != lately)) return false;
   reported_ = seen;
   return true;
 }
@@ -218,7 +224,8 @@ bool Changes::has_changed(const Counts& seen, std::int64_t taken_ms, SteadyTime 
 bool EventFilter::has_changed(const Event& event, const Counts& seen, SteadyTime arrived) {
   const std::string stream = stream_of(event);
   auto changes = changes_.find(stream);
-  if (changes == changes_.end()) changes = changes_.emplace(stream, memory_ ? memory_->load(stream) : Counts()).first;
+  if (changes == changes_.end())
+    changes = changes_.try_emplace(stream, memory_ ? memory_->load(stream) : Counts(), !written_.changes).first;
   // The speed at which a video is read must not change its gaps.
   if (event.position_ms && event.file.empty()) arrived = SteadyTime(std::chrono::milliseconds(event.taken_ms));
   if (!changes->second.has_changed(seen, event.taken_ms, arrived)) return false;
@@ -243,7 +250,13 @@ bool EventFilter::is_alert_due(const Event& event) {
 }
 
 std::optional<Event> EventFilter::pass(Event event, SteadyTime arrived) {
-  if (event.is_filtered || ((event.visit ? written_ : filter_) == AnswerFilter{} && !event.is_notice)) return event;
+  if (event.is_filtered || (filter_ == AnswerFilter{} && !event.is_notice)) return event;
+  const bool has_visits = notifies_ && event.is_tracked;
+  if (has_visits && !event.is_notice) {
+    const std::string stream = stream_of(event);
+    if (RestingVisits& visits = resting_visits(stream); visits.see_frame(event.taken_ms) && memory_)
+      memory_->store(memory_key(stream, kRestingPart), visits.resting());
+  }
   const bool is_open = event.visit || is_within(filter_.hours, event.taken_ms);
   if (!is_open && filter_.changes) forget_changes(event);
   if (has_state() && !event.visit && event.result) {
@@ -254,16 +267,36 @@ std::optional<Event> EventFilter::pass(Event event, SteadyTime arrived) {
     const bool wants_only_alarms = notifies_ && written_.cooldown_ms == 0;
     if (std::holds_alternative<OutputArrays>(*event.result) && (wants_only_alarms || counts_of(event))) return std::nullopt;
   }
-  if (event.is_notice || !is_open) return std::nullopt;
+  if (event.is_notice || !is_open || has_visits) return std::nullopt;
   std::optional<Event> selected = select(std::move(event), arrived);
   if (selected && filter_.cooldown_ms > 0 && !is_alert_due(*selected)) return std::nullopt;
   return selected;
 }
 
+RestingVisits& EventFilter::resting_visits(const std::string& stream) {
+  const auto known = resting_.find(stream);
+  if (known != resting_.end()) return known->second;
+  return resting_.emplace(stream, memory_ ? memory_->load(memory_key(stream, kRestingPart)) : Counts()).first->second;
+}
+
+std::optional<Event> EventFilter::select_visit(Event event) {
+  if (!notifies_) return filter_.visits ? pass_visit(filter_, std::move(event)) : std::nullopt;
+  // A car that was parked before the hours is no news within them.
+  AnswerFilter all_day = filter_;
+  all_day.hours.clear();
+  std::optional<Event> passed = pass_visit(all_day, std::move(event));
+  if (!passed) return passed;
+  const Visit& visit = *passed->visit;
+  const bool is_wanted =
+      (visit.type == Visit::Type::kEnter || written_.visits || written_.changes) && is_within(filter_.hours, visit.start_ms);
+  return resting_visits(stream_of(*passed)).is_news(visit) && is_wanted ? std::move(passed) : std::nullopt;
+}
+
 std::optional<Event> EventFilter::select(Event event, SteadyTime arrived) {
-  if (event.visit) return pass_visit(filter_, std::move(event));
+  if (event.visit) return select_visit(std::move(event));
   if (filter_.visits) return std::nullopt;
-  if (!event.result || !selects_content(filter_)) return event;
+  const bool alerts_of_labels = event.is_multi_label && filter_.cooldown_ms > 0;
+  if (!event.result || !(selects_content(filter_) || alerts_of_labels)) return event;
   if (!filter_.zones.empty() && boxes_of(*event.result) == nullptr) return std::nullopt;
   if (std::holds_alternative<OutputArrays>(*event.result)) {
     const std::optional<Counts> alerts = counts_of(event);
@@ -272,9 +305,9 @@ std::optional<Event> EventFilter::select(Event event, SteadyTime arrived) {
     return std::nullopt;
   }
   bool is_edited = false;
-  if (!filter_.classes.empty() || filter_.score > 0 || !filter_.zones.empty()) {
+  if (!filter_.classes.empty() || filter_.score > 0 || !filter_.zones.empty() || event.is_multi_label) {
     ModelResult wanted = *event.result;
-    is_edited = remove_unwanted(filter_, event.has_zones, wanted);
+    is_edited = remove_unwanted(filter_, event, wanted);
     if (is_edited) event.result = std::make_shared<const ModelResult>(std::move(wanted));
   }
   const Counts counts = *counts_of(event);
@@ -297,7 +330,7 @@ std::string memory_prefix(const std::string& sink, const AnswerFilter& filter) {
 }
 
 void keep_classes(const std::vector<std::string>& classes, ModelResult& result) {
-  remove_unwanted({.classes = classes}, false, result);
+  remove_unwanted({.classes = classes}, Event(), result);
 }
 
 std::vector<ZoneObjects> wanted_objects(const AnswerFilter& filter, std::vector<ZoneObjects> zones) {
@@ -332,7 +365,8 @@ std::optional<Counts> counts_of(const Event& event) {
       for (const Detection& box : frame.boxes) ++counts[box.prediction.name()];
   if (const auto* classes = std::get_if<Classes>(event.result.get()))
     for (const std::vector<ScoredClass>& row : classes->rows)
-      if (!row.empty()) ++counts[row[0].name()];
+      for (const ScoredClass& each : std::span(row).first(event.is_multi_label || row.empty() ? row.size() : 1))
+        ++counts[each.name()];
   return counts;
 }
 

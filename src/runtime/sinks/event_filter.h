@@ -16,10 +16,11 @@
 #include "runtime/sinks/alarm_reports.h"
 #include "runtime/sinks/event.h"
 #include "runtime/sinks/incident.h"
+#include "runtime/sinks/resting_visits.h"
 
 namespace tideline::answers {
 
-// How many of each class one picture shows; of a classifier its best class.
+// How many of each class one picture shows; of a classifier its best class, or all that a multi-label one finds.
 using Counts = std::map<std::string, std::size_t>;
 
 // A monotonic time for the frames of one source. It advances with their capture times, so a backlog that arrives in a burst keeps
@@ -41,8 +42,10 @@ class FrameClock {
 // What one source of one task shows over time. A class that the model misses in single frames has not gone.
 class Changes {
  public:
-  // `reported`: the last change that was reported before a restart.
-  explicit Changes(Counts reported = {}) : reported_(std::move(reported)) {}
+  // `reported`: the last change that was reported before a restart. With `only_arrivals` nothing less is reported, and a class
+  // has gone after a minute, so a dog that barks now and then is one arrival.
+  explicit Changes(Counts reported = {}, bool only_arrivals = false)
+      : reported_(std::move(reported)), only_arrivals_(only_arrivals) {}
 
   // Whether this frame is to be reported:
   // - it shows more of a class than the frames of the last 3 seconds (if frames are rarer, than the previous one);
@@ -54,6 +57,7 @@ class Changes {
   // For each class, when at least one, two .. were last seen.
   std::map<std::string, std::vector<std::int64_t>> last_ms_;
   Counts reported_;
+  bool only_arrivals_;
   std::optional<std::int64_t> before_ms_;  // the previous frame
 };
 
@@ -65,7 +69,8 @@ class EventFilter {
     std::function<void(const std::string&, const Counts&)> store;
   };
 
-  // `notifies`: the sink is read by a person, who gets alarms and arrivals instead of every result.
+  // `notifies`: the sink is read by a person, who gets alarms and arrivals instead of every result. Of tracked frames those are
+  // visits, with a leave only if the filter has `visits` or `changes`, and the object has left.
   explicit EventFilter(AnswerFilter filter, bool notifies = false);
   // Whether it selects alarms, and so has something to remember.
   bool has_state() const { return notifies_ || filter_.changes || filter_.cooldown_ms > 0; }
@@ -77,6 +82,8 @@ class EventFilter {
 
  private:
   std::optional<Event> select(Event event, SteadyTime arrived);
+  std::optional<Event> select_visit(Event event);
+  RestingVisits& resting_visits(const std::string& stream);
   bool has_changed(const Event& event, const Counts& seen, SteadyTime arrived);
   void forget_changes(const Event& event);
   bool is_alert_due(const Event& event);
@@ -106,6 +113,7 @@ class EventFilter {
   std::map<std::string, Changes> changes_;        // by "TASK/SOURCE"
   std::map<std::string, TimesByName> cooldowns_;  // the same; when each class was last reported
   std::map<std::string, KnownAlarms> alarms_;     // the same
+  std::map<std::string, RestingVisits> resting_;  // the same
 };
 
 // The prefix of a filter's keys in a FilterState. Entries of one `sink` may watch different classes, zones or hours of one task.

@@ -48,6 +48,15 @@ TEST(EventFilter, AClassifierHasSeenItsBestClass) {
   EXPECT_FALSE(filter.pass(event_of({{"dog", 0.6}, {"cat", 0.3}}, 0, "classes")));
 }
 
+TEST(EventFilter, AfterASigmoidEachClassCountsByItsOwnScore) {
+  Event event = event_of({{"smoke", 0.99}, {"fire", 0.98}, {"steam", 0.3}}, 0, "classes");
+  event.is_multi_label = true;
+  EXPECT_THAT(labels_in(EventFilter({.classes = {"fire"}}).pass(event), "classes"), ElementsAre("fire"));
+  EXPECT_FALSE(EventFilter({.classes = {"steam"}}).pass(event));
+  EXPECT_TRUE(EventFilter({.classes = {"steam"}, .score = 0.2}).pass(event));
+  EXPECT_EQ(counts_of(EventFilter({.changes = true}).pass(event).value()), (Counts{{"fire", 1}, {"smoke", 1}}));
+}
+
 TEST(EventFilter, FiltersEachFrameOfABatchAndLeavesTheOriginalWhole) {
   Detections batch{.is_batch = true};
   batch.frames.resize(2);

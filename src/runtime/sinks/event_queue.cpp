@@ -9,6 +9,7 @@
 #include "core/base/guard.h"
 #include "core/base/text.h"
 #include "core/platform/batch_scope.h"
+#include "core/platform/disk_room.h"
 #include "core/sqlite/database.h"
 
 namespace tideline::answers {
@@ -20,10 +21,12 @@ constexpr std::chrono::milliseconds kSpoolDelay{250};
 constexpr std::chrono::seconds kEmptySpoolKept{10};
 // What an entry costs beside its line and its picture.
 constexpr std::uint64_t kEntryOverheadBytes = 300;
-// In a batch of a sink with a spool. Delivery needs some events behind the first one as probes.
-constexpr std::size_t kBatchPicturesMax = 5;
+// A batch ends at this size, because what has been peeked cannot be dropped. With a spool it has at least some events, which
+// Delivery needs as probes.
+constexpr std::uint64_t kBatchBytes = 4'000'000;
+constexpr std::size_t kBatchMin = 5;
 
-std::uint64_t picture_bytes(const Event& event) { return event.picture ? event.picture->size() : 0; }
+std::uint64_t event_bytes(const Event& event) { return event.line.size() + (event.picture ? event.picture->size() : 0); }
 
 }  // namespace
 
@@ -66,7 +69,7 @@ EventQueue::~EventQueue() {
 void EventQueue::push(Event event, std::uint64_t sequence) {
   auto entry = std::make_shared<Entry>(std::move(event));
   entry->sequence_ = entry->pushed_as_ = sequence;
-  entry->bytes_ = kEntryOverheadBytes + entry->event.line.size() + picture_bytes(entry->event);
+  entry->bytes_ = kEntryOverheadBytes + event_bytes(entry->event);
   entry->queued_at_ = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
   if (is_closed_) {
@@ -95,13 +98,14 @@ EventQueue::Entries EventQueue::peek(std::chrono::milliseconds timeout) {
                             [this] { return is_woken_ || !loaded_.empty() || (unloaded_ == 0 && !memory_.empty()); });
   is_woken_ = false;
   Entries entries;
-  std::size_t pictures_left = spool_path_.empty() ? 1 : kBatchPicturesMax;
+  std::uint64_t bytes = 0;
+  const std::size_t least = spool_path_.empty() ? 1 : kBatchMin;
   const auto take_from = [&](const std::deque<std::shared_ptr<Entry>>& part) {
-    for (auto entry = part.begin(); entry != part.end() && entries.size() < kBatchMax && pictures_left > 0; ++entry) {
-      (*entry)->is_peeked_ = true;
-      entries.push_back(*entry);
-      // Pictures are large, and what has been peeked cannot be dropped.
-      if ((*entry)->event.picture) --pictures_left;
+    for (const auto& entry : part) {
+      if (entries.size() == kBatchMax || (entries.size() >= least && bytes >= kBatchBytes)) return;
+      entry->is_peeked_ = true;
+      entries.push_back(entry);
+      bytes += event_bytes(entry->event);
     }
   };
   take_from(loaded_);
@@ -133,6 +137,24 @@ void EventQueue::remove(const Entries& entries) {
 std::uint64_t EventQueue::size() const {
   const std::lock_guard lock(mutex_);
   return loaded_.size() + unloaded_ + memory_.size();
+}
+
+bool EventQueue::is_nearly_full(bool with_pictures) const {
+  const std::lock_guard lock(mutex_);
+  if (memory_bytes_ > limits_.memory_bytes / 4) return true;
+  return with_pictures && !spool_path_.empty() &&
+         (loaded_.size() + unloaded_ + memory_.size() > kBatchMax / 2 ||
+          loaded_bytes() + memory_bytes_ > limits_.loaded_bytes / 2);
+}
+
+// REQUIRES of these two: mutex_ is held.
+std::uint64_t EventQueue::loaded_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const auto& entry : loaded_) bytes += event_bytes(entry->event);
+  return bytes;
+}
+bool EventQueue::needs_read_ahead() const {
+  return unloaded_ > 0 && loaded_.size() <= kBatchMax && loaded_bytes() <= limits_.loaded_bytes / 2;
 }
 
 std::optional<std::uint64_t> EventQueue::first_unsecured() const {
@@ -237,8 +259,16 @@ Status EventQueue::write(bool is_last) {
   if (added.empty() && (removed.empty() || !spool_)) return {};
 
   std::vector<const Event*> events;
-  for (const auto& entry : added) events.push_back(&entry->event);
+  std::uint64_t bytes = 0;
+  for (const auto& entry : added) {
+    events.push_back(&entry->event);
+    bytes += entry->event.line.size();
+  }
+  // The reserve is for deletions and for the last events.
+  const Status has_room = is_last || added.empty() ? Status() : check_disk_room(spool_path_, bytes);
+  if (!has_room) events.clear();
   const Result<std::int64_t> first_row = [&]() -> Result<std::int64_t> {
+    if (!has_room && removed.empty()) return has_room.error();
     if (!spool_) TIDELINE_CHECK_OK(open_spool());
     return spool_->commit(removed, events);
   }();
@@ -247,7 +277,7 @@ Status EventQueue::write(bool is_last) {
     for (const auto& entry : added) entry->is_committing_ = false;
     if (first_row) {
       removed_rows_.erase(removed_rows_.begin(), removed_rows_.begin() + static_cast<std::ptrdiff_t>(removed.size()));
-      file_committed(added, *first_row);
+      if (has_room) file_committed(added, *first_row);
     }
   }
   // Deleting rows needs room on the disk; deleting the file does not.
@@ -257,20 +287,18 @@ Status EventQueue::write(bool is_last) {
   }
   if (!first_row) return first_row.error();
   last_write_ = now;
-  return enforce_spool_limit();
+  return has_room;
 }
 
 // Moves entries from the front of memory_ to where they belong now. REQUIRES: mutex_ is held.
 void EventQueue::file_committed(const Entries& entries, std::int64_t first_row) {
-  std::uint64_t pictures = 0;
-  for (const auto& entry : loaded_) pictures += picture_bytes(entry->event);
+  std::uint64_t bytes = loaded_bytes();
   for (const auto& entry : entries) {
     entry->row_ = first_row++;
     entry->sequence_ = 0;
     memory_bytes_ -= std::exchange(entry->bytes_, 0);
     if (!entry->is_removed_) memory_.pop_front();
-    const std::uint64_t picture = picture_bytes(entry->event);
-    const bool is_full = loaded_.size() >= kBatchMax || (picture > 0 && pictures + picture > limits_.spooled_picture_bytes);
+    const bool is_full = loaded_.size() >= kBatchMax || bytes + event_bytes(entry->event) > limits_.loaded_bytes;
     if (unloaded_ > 0 || (!entry->is_peeked_ && is_full)) {
       ++unloaded_;
       unloaded_sequences_.push_back(entry->pushed_as_);
@@ -281,27 +309,14 @@ void EventQueue::file_committed(const Entries& entries, std::int64_t first_row) 
       removed_rows_.push_back(entry->row_);
     } else {
       loaded_.push_back(entry);
-      pictures += picture;
+      bytes += event_bytes(entry->event);
     }
   }
 }
 
-Status EventQueue::enforce_spool_limit() {
-  std::unique_lock lock(mutex_);
-  const std::uint64_t size = loaded_.size() + unloaded_;
-  const std::uint64_t excess = std::min(unloaded_, size - std::min(size, limits_.spool_events));
-  if (excess == 0) return {};
-  lock.unlock();
-  TIDELINE_CHECK_OK(spool_->drop(cursor_, excess));
-  health_.count_lost(excess, fmt::format("the spool is full ({} events)", limits_.spool_events));
-  lock.lock();
-  set_unloaded(unloaded_ - excess);
-  return {};
-}
-
 void EventQueue::read_ahead() {
   if (const std::lock_guard lock(mutex_); !needs_read_ahead()) return;
-  Result<std::vector<SpooledEvent>> events = spool_->read(cursor_, kBatchMax);
+  Result<std::vector<SpooledEvent>> events = spool_->read(cursor_, kBatchMax, limits_.loaded_bytes / 2);
   if (!events) return replace_spool(events.error());
   const std::lock_guard lock(mutex_);
   for (SpooledEvent& spooled : *events) {
@@ -310,7 +325,7 @@ void EventQueue::read_ahead() {
     if (unloaded_ > 0 && unloaded_ == unloaded_sequences_.size()) loaded_.back()->pushed_as_ = unloaded_sequences_.front();
     set_unloaded(unloaded_ - std::min<std::uint64_t>(unloaded_, 1));
   }
-  if (events->size() < kBatchMax) {
+  if (events->empty()) {
     health_.count_lost(unloaded_, "missing from the spool");
     set_unloaded(0);
   }

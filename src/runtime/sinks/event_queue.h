@@ -26,12 +26,12 @@
 
 namespace tideline::answers {
 
-// Past a limit the oldest events are dropped and counted as lost, except for those that are being sent.
+// The spool is limited by its disk alone (core/platform/disk_room.h).
 struct QueueLimits {
-  std::uint64_t spool_events = 100'000;     // some hours of a site, and some 100 MB
-  std::uint64_t memory_bytes = 64'000'000;  // about as many events, or some hundred pictures
-  // A spool stores no pictures, so those of spooled events stay in memory. Past this limit later events lose only their picture.
-  std::uint64_t spooled_picture_bytes = 32'000'000;
+  // Of events that are not spooled. Past it the oldest are dropped and counted as lost, except for those that are being sent.
+  std::uint64_t memory_bytes = 64'000'000;
+  // Of spooled events that are also in memory. A spool stores no pictures, so later events lose theirs.
+  std::uint64_t loaded_bytes = 32'000'000;
 };
 
 class EventQueue {
@@ -78,6 +78,8 @@ class EventQueue {
   void remove(const Entries& entries);
 
   std::uint64_t size() const;
+  // Whether a source that can wait should: soon events would be dropped, or `with_pictures` lose their picture.
+  bool is_nearly_full(bool with_pictures) const;
   // The lowest sequence number that a crash would lose; nothing if there is none.
   std::optional<std::uint64_t> first_unsecured() const;
   // The sequence number of the oldest event, spooled or not; 0 if that is from an earlier queue; nothing if there is none.
@@ -96,12 +98,12 @@ class EventQueue {
   Status open_spool();
   Status write(bool is_last);
   void file_committed(const Entries& entries, std::int64_t first_row);
-  Status enforce_spool_limit();
   void read_ahead();
   void replace_spool(const std::optional<Error>& damage);
   void discard_spool();
   void set_unloaded(std::uint64_t count);
-  bool needs_read_ahead() const { return unloaded_ > 0 && loaded_.size() <= kBatchMax; }
+  std::uint64_t loaded_bytes() const;
+  bool needs_read_ahead() const;
 
   const std::string spool_path_;
   const QueueLimits limits_;

@@ -12,20 +12,19 @@
 
 #include "core/base/text.h"
 #include "core/platform/descriptor.h"
+#include "core/platform/disk_room.h"
 #include "core/platform/private_folders.h"
 #include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
 namespace {
 
-// A file of this size becomes FILE.1, which replaces the last one: a site that runs for years does not fill its disk.
-constexpr off_t kFileBytesMax = 100'000'000;
 // How soon a write to a full pipe notices a cancellation.
 constexpr int kPipePollMs = 100;
 
 class FileSink : public Sink {
  public:
-  explicit FileSink(std::string path) : path_(std::move(path)), is_stdout_(path_ == "-") {}
+  FileSink(std::string path, Bytes bytes_max) : path_(std::move(path)), is_stdout_(path_ == "-"), bytes_max_(bytes_max) {}
 
   // Returns 0 or an errno.
   int open() {
@@ -49,6 +48,8 @@ class FileSink : public Sink {
     std::string text = is_torn_ ? "\n" : "";
     std::size_t whole = text.size();
     for (const Event* event : events) text.append(event->line).push_back('\n');
+    if (const Status room = is_own_file() ? check_disk_room(path_, text.size()) : Status(); !room)
+      return {Reply::retry(room.error().message)};
     std::size_t written = 0;
     const int error = write(text, written, cancel);
 
@@ -80,13 +81,15 @@ class FileSink : public Sink {
     return reader && opened_.st_size > 0 && ::pread(reader.get(), &last, 1, opened_.st_size - 1) == 1 && last != '\n';
   }
 
-  // Makes file_ the file that has the name now, and rotates it when it is large. Returns 0 or an errno.
+  // Makes file_ the file that has the name now. At half of the retention it becomes FILE.1, and replaces the last one.
+  // Returns 0 or an errno.
   int follow_name() {
     if (is_stdout_) return 0;
     struct stat named {};
     if (file_ && ::stat(path_.c_str(), &named) == 0 && named.st_dev == opened_.st_dev && named.st_ino == opened_.st_ino) {
       opened_.st_mode = named.st_mode;
-      if (named.st_size < kFileBytesMax || !is_own_file() || ::rename(path_.c_str(), (path_ + ".1").c_str()) != 0) return 0;
+      const bool is_due = bytes_max_ > 0 && static_cast<Bytes>(named.st_size) >= bytes_max_ / 2;
+      if (!is_due || !is_own_file() || ::rename(path_.c_str(), (path_ + ".1").c_str()) != 0) return 0;
     }
     if (const int error = open(); error != ENOENT) return error;
     const std::error_code failure = make_private_folders(std::filesystem::path(path_).parent_path());
@@ -120,6 +123,7 @@ class FileSink : public Sink {
 
   const std::string path_;
   const bool is_stdout_;
+  const Bytes bytes_max_;
   Descriptor file_;
   struct stat opened_ {};
   bool is_torn_ = false;  // the file ends inside a line
@@ -127,8 +131,8 @@ class FileSink : public Sink {
 
 }  // namespace
 
-Result<std::unique_ptr<Sink>> open_file_sink(const std::string& path) {
-  auto sink = std::make_unique<FileSink>(path);
+Result<std::unique_ptr<Sink>> open_file_sink(const std::string& path, Bytes bytes_max) {
+  auto sink = std::make_unique<FileSink>(path, bytes_max);
   if (const int error = sink->open(); error != 0 && !is_transient_disk_error(error) && error != ENXIO)
     return Error{ErrorCode::kInvalidArgument, sink->describe(error)};
   return std::unique_ptr<Sink>(std::move(sink));

@@ -52,6 +52,17 @@ TEST_F(LineSinksTest, ARotatedOrDeletedFileIsOpenedAgain) {
   }
 }
 
+TEST_F(LineSinksTest, OnlyARetentionDeletesLines) {
+  const auto outlet = open({file("all"), {.target = path("recent"), .bytes_max = 40}});
+  for (int i = 0; i < 30; ++i)
+    for (const std::size_t sink : {0U, 1U}) {
+      publish(*outlet, 100 + i, 101 + i, sink);
+      ASSERT_TRUE(delivers(*outlet, static_cast<std::uint64_t>(i + 1), sink));
+    }
+  EXPECT_EQ(slurp("all"), numbered_lines(100, 130));
+  EXPECT_EQ(slurp("recent.1") + slurp("recent"), numbered_lines(120, 130));
+}
+
 TEST_F(LineSinksTest, AFullDiskTearsNoLineAndLosesNone) {
   std::ofstream(path("seen")) << "torn";
   const auto outlet = open({file("seen")});

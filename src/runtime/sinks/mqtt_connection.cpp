@@ -18,6 +18,7 @@
 #include "core/base/address.h"
 #include "core/base/error_reason.h"
 #include "core/base/guard.h"
+#include "core/base/log.h"
 #include "core/base/text.h"
 #include "runtime/sinks/mqtt_tls.h"
 
@@ -90,7 +91,7 @@ std::string client_id_of(const AnswerSink& config) { return config.client_id.emp
 
 MqttConnection::MqttConnection(const Settings& settings, Features features)
     : broker_(shown(settings.config)),
-      is_mqtt5_(settings.config.is_mqtt5),
+      is_mqtt5_(settings.config.mqtt_version != "3.1.1"),
       uses_tls_(settings.config.uses_mqtt_tls()),
       on_message_(settings.on_message),
       before_ack_(settings.before_ack),
@@ -217,15 +218,44 @@ std::unique_ptr<MqttConnection> MqttConnection::attempt(const Settings& settings
   return connection;
 }
 
-Result<std::unique_ptr<MqttConnection>> MqttConnection::open(const Settings& settings, const CancelToken& cancel,
-                                                             bool* was_refused) {
+Result<std::unique_ptr<MqttConnection>> MqttConnection::open(Settings& settings, const CancelToken& cancel, bool* was_refused) {
+  bool ignored = false;
+  bool& is_refusal = was_refused != nullptr ? *was_refused : ignored;
+  auto opened = open_version(settings, cancel, is_refusal);
+  // A broker refuses or ignores a version that it lacks.
+  if (opened || !settings.config.mqtt_version.empty() || cancel.cancelled() ||
+      (!is_refusal && opened.error().reason != ErrorReason::kBrokerSilent))
+    return opened;
+  Settings older = settings;
+  older.config.mqtt_version = "3.1.1";
+  // It may also have stalled or only just started, so MQTT 5 gets a second chance once it accepts a probe. A broker may accept
+  // only the configured id, under which a probe would end the session.
+  if (settings.config.client_id.empty()) {
+    TIDELINE_TRY(const auto probe,
+                 open_version({.config = older.config, .client_id = random_client_id(), .will_topic = {}}, cancel, is_refusal));
+    probe->disconnect();
+  }
+  opened = open_version(settings, cancel, is_refusal);
+  if (opened || cancel.cancelled()) return opened;
+  auto fallback = open_version(older, cancel, is_refusal);
+  if (fallback && opened.error().reason == ErrorReason::kBrokerSilent) {
+    log(LogLevel::kWarning,
+        fmt::format("the MQTT broker {} ignores MQTT 5; set `version: 3.1.1` to connect sooner", shown(older.config)));
+    settings = older;
+  }
+  return fallback;
+}
+
+Result<std::unique_ptr<MqttConnection>> MqttConnection::open_version(const Settings& settings, const CancelToken& cancel,
+                                                                     bool& was_refused) {
+  was_refused = false;
   TIDELINE_TRY(const Address address, broker_address(settings.config));
   Error failure{ErrorCode::kDisconnected, ""};
   for (const std::string& host : hosts_to_try(address.host)) {
     std::unique_ptr<MqttConnection> connection = attempt(settings, host, {}, cancel);
     if (failure.message.empty() || connection->was_closed_by_broker_ || !connection->tls_error_.empty())
       failure = {ErrorCode::kDisconnected, connection->failure_, connection->failure_reason_};
-    if (was_refused != nullptr && connection->was_closed_by_broker_) *was_refused = true;
+    was_refused = was_refused || connection->was_closed_by_broker_;
     // Only the will shows the broker which features are wanted.
     for (std::size_t i = 1; i < kFeatureFallbacks.size() && connection->may_lack_features_ && !settings.will_topic.empty(); ++i) {
       connection = attempt(settings, host, kFeatureFallbacks[i], cancel);

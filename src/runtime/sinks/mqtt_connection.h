@@ -63,10 +63,10 @@ class MqttConnection {
 
   // Checks the address, the password file and the certificates without connecting.
   static Status check(const Settings& settings);
-  // Waits for the broker's CONNACK. Falls back to no retained messages and to QoS 0 if the broker refuses those.
+  // Waits for the broker's CONNACK. Falls back to no retained messages and to QoS 0 if the broker refuses those, and without a
+  // configured version to MQTT 3.1.1. That is recorded in `settings` if the broker ignores MQTT 5.
   // `was_refused`, if given: whether the broker itself has refused or closed a connection.
-  static Result<std::unique_ptr<MqttConnection>> open(const Settings& settings, const CancelToken& cancel,
-                                                      bool* was_refused = nullptr);
+  static Result<std::unique_ptr<MqttConnection>> open(Settings& settings, const CancelToken& cancel, bool* was_refused = nullptr);
   // Drops the connection; unless disconnect() came first, the broker publishes the will.
   ~MqttConnection();
   MqttConnection(const MqttConnection&) = delete;
@@ -88,6 +88,8 @@ class MqttConnection {
   const std::string& failure() const { return failure_; }
   // It did not time out. Under MQTT 3.1.1, closing is a broker's only way to refuse a message.
   bool was_closed_by_broker() const { return was_closed_by_broker_; }
+  // Only MQTT 5 reports a message that the broker denies.
+  bool is_mqtt5() const { return is_mqtt5_; }
   const Features& features() const { return features_; }
   // How long the broker keeps the session after the connection, if that is less than was asked for.
   std::optional<std::chrono::seconds> shortened_expiry() const { return shortened_expiry_; }
@@ -96,6 +98,8 @@ class MqttConnection {
 
  private:
   MqttConnection(const Settings& settings, Features features);
+  static Result<std::unique_ptr<MqttConnection>> open_version(const Settings& settings, const CancelToken& cancel,
+                                                              bool& was_refused);
   static std::unique_ptr<MqttConnection> attempt(const Settings& settings, const std::string& host, Features features,
                                                  const CancelToken& cancel);
   Status configure(const Settings& settings);

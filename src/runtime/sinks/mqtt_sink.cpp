@@ -15,6 +15,8 @@
 
 #include "core/base/backoff.h"
 #include "core/base/text.h"
+#include "core/platform/wall_time.h"
+#include "runtime/sinks/event_age.h"
 #include "runtime/sinks/marked_picture.h"
 #include "runtime/sinks/mqtt_connection.h"
 
@@ -63,6 +65,7 @@ class MqttSink : public Sink {
         discovery_ids_(settings.discovery_ids),
         is_site_(settings.is_site),
         is_sparse_(settings.site_id.is_sparse),
+        is_version_open_(settings.entries.front().mqtt_version.empty()),
         status_topic_(status_topic_of(topic_) + (settings.node.empty() ? "" : "/" + settings.node)),
         accounts_(settings.accounts),
         health_(health),
@@ -104,6 +107,15 @@ class MqttSink : public Sink {
     const std::lock_guard lock(mutex_);
     const auto index = static_cast<std::size_t>(std::find(entries_.begin(), entries_.end(), entry) - entries_.begin());
     if (auto& states = states_.at(index)) {
+      // A state has no time, so Home Assistant would act on the past.
+      if (is_old(event.taken_ms, wall_ms(), event.is_of_readings ? event.silence_timeout : kNewsAge)) {
+        if (!event.is_notice && !event.visit)
+          health_.warn(
+              fmt::format("old results of the task '{}' do not become states of Home Assistant; unless they were "
+                          "delayed or recorded, check the clock of their source",
+                          event.task));
+        return;
+      }
       states->see(event, std::chrono::steady_clock::now());
       collect_states();
     }
@@ -215,6 +227,9 @@ class MqttSink : public Sink {
     is_watching_status_ = false;
     if (!connection_->features().retain)
       health_.warn(fmt::format("the MQTT broker {} has no retained messages: late subscribers miss the status", health_.name()));
+    if (!connection_->is_mqtt5() && is_version_open_)
+      health_.warn(
+          fmt::format("the MQTT broker {} has only MQTT 3.1.1, so events that it denies count as delivered", health_.name()));
     if (connection_->features().qos == 0)
       health_.warn(fmt::format("the MQTT broker {} has only QoS 0: events can be lost unnoticed", health_.name()));
     const std::lock_guard lock(mutex_);
@@ -383,6 +398,7 @@ class MqttSink : public Sink {
   const std::shared_ptr<DiscoveryIds> discovery_ids_;
   const bool is_site_;
   const bool is_sparse_;
+  const bool is_version_open_;
   const std::string status_topic_;
   const std::function<std::map<std::string, SourceAccount>()> accounts_;
   SinkHealth& health_;

@@ -19,6 +19,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/image/encode.h"
+#include "core/platform/wall_time.h"
 #include "runtime/sinks/delivery_fixture.h"
 #include "runtime/sinks/event_fixture.h"
 #include "runtime/sinks/task_states.h"
@@ -100,7 +101,7 @@ class MqttTest : public DeliveryFixture, public testing::WithParamInterface<bool
             .topic = "home/{task}",
             .picture = true,
             .home_assistant = true,
-            .is_mqtt5 = GetParam()};
+            .mqtt_version = GetParam() ? "" : "3.1.1"};
   }
 
   AnswerSink plain_sink() const {
@@ -122,10 +123,13 @@ TEST_P(MqttTest, HomeAssistantFindsTasksAndKeepsThemWhenTheBrokerIsStartedAnew) 
   EXPECT_TRUE(stands("home/door/status", "offline"));
   const std::vector<std::uint8_t> pixels(std::size_t{3} * 320 * 240, 128);
   const auto jpeg = encode_jpeg({320, 240, 3, pixels.data()}, 90);
+  (*outlet)->publish(0, with_result({.task = "door", .source = "cam1", .taken_ms = 1'000}, one_frame({box_named("past", 0.9)})));
+  ASSERT_TRUE(delivers(**outlet, 1));
+  EXPECT_EQ(retained("home/door/state"), "") << "an old event is no state";
   (*outlet)->publish(
       0, with_result({.task = "door",
                       .source = "cam1",
-                      .taken_ms = 1'000,
+                      .taken_ms = wall_ms(),
                       .picture = std::make_shared<const std::string>(reinterpret_cast<const char*>(jpeg->data()), jpeg->size())},
                      one_frame({box_named("T\xc3\xbcr \"A\"", 0.9)})));
   const std::string state = R"({"count":1,"seen":"T)"
@@ -221,6 +225,7 @@ TEST_P(MqttTest, APacketLimitCostsOnlyTheEventsAboveIt) {
   ASSERT_GT(jpeg->size(), 30'000U);
   outlet->publish(0, {.task = "door",
                       .source = "cam1",
+                      .taken_ms = wall_ms(),
                       .line = "{}",
                       .picture = std::make_shared<const std::string>(reinterpret_cast<const char*>(jpeg->data()), jpeg->size())});
   EXPECT_TRUE(delivers(*outlet, 2)) << status(*outlet).error;

@@ -12,6 +12,8 @@
 
 #include "core/base/guard.h"
 #include "core/base/log.h"
+#include "core/platform/disk_room.h"
+#include "core/platform/wall_time.h"
 #include "runtime/sinks/backlog.h"
 #include "runtime/sinks/delivery.h"
 #include "runtime/sinks/destination.h"
@@ -43,6 +45,9 @@ struct OutletLane {
 namespace {
 
 constexpr const char* kSinkRemoved = "an edit removed the sink, and no new sink of the same kind and filter took its events";
+
+constexpr std::chrono::seconds kBetweenDiskChecks{1};
+constexpr std::chrono::hours kBetweenDiskAlarms{24};
 
 // A run has no successor that would deliver what is left, so it is more patient than a site.
 DeliverySettings delivery_settings(bool is_site, bool has_spool) {
@@ -76,6 +81,9 @@ std::vector<AnswerSink> as_destinations(std::vector<AnswerSink> sinks) {
   }
   return sinks;
 }
+
+// Whether each enter gets a leave, also if the process ends first.
+bool is_owed_leaves(const AnswerSink& sink) { return sink.filter.cooldown_ms == 0 && !sink.notifies(); }
 
 // What a Sink is opened with, as opposed to what the Outlet or update_mqtt_sink() applies.
 AnswerSink connection_part(AnswerSink sink) {
@@ -182,6 +190,7 @@ class DeliveryOutlet final : public Outlet {
   }
 
   void publish(std::size_t sink, Event event) override {
+    guarded("checking the disks", [this] { raise_disk_alarm(); });
     Entry& entry = *entries_.at(sink);
     Lane& lane = *entry.lane;
     const std::lock_guard lock(lane.mutex);
@@ -200,6 +209,16 @@ class DeliveryOutlet final : public Outlet {
       enqueue(lane, std::move(*passed));
     });
     if (!is_queued) lane.health.count_lost(1, "an internal error; see the log");
+  }
+
+  std::string awaited_sink(const std::vector<AnswerSink>& sinks) const override {
+    for (const auto& entry : entries_) {
+      const Lane& lane = *entry->lane;
+      // A webhook that is down may stay so, and its spool keeps the events.
+      const bool keeps_pictures = queues_pictures(entry->config) && !lane.health.is_failing();
+      if (lane.delivery->queue().is_nearly_full(keeps_pictures) && std::ranges::count(sinks, entry->config) > 0) return lane.name;
+    }
+    return {};
   }
 
   std::uint64_t published() const override { return published_; }
@@ -236,6 +255,8 @@ class DeliveryOutlet final : public Outlet {
       statuses.push_back(lane->health.status());
       statuses.back().name = lane->name;
       statuses.back().queued = queued;
+      if (const std::string low = low_disk_of(*lane); !low.empty())
+        statuses.back().error += (statuses.back().error.empty() ? "" : "; ") + low;
       statuses.back().id = lane->destination.key + "-" + lane->destination.access;
     }
     statuses.insert(statuses.end(), orphans_.begin(), orphans_.end());
@@ -272,7 +293,7 @@ class DeliveryOutlet final : public Outlet {
       if (queue.spooled > 0 || !queue.unspooled.empty()) backlog.queues.push_back(std::move(queue));
     }
     for (const auto& entry : entries_)
-      if (entry->config.filter.cooldown_ms > 0 || lane_at(entry->lane->path) == nullptr)
+      if (entry->config.filter.cooldown_ms > 0 || entry->config.notifies() || lane_at(entry->lane->path) == nullptr)
         backlog.filters.push_back({entry->config, entry->filter});
     is_closed_ = true;
     return backlog;
@@ -286,6 +307,37 @@ class DeliveryOutlet final : public Outlet {
     Lane* lane = nullptr;
     EventFilter filter;
   };
+
+  // Of a sink that takes more and more of its disk; else empty.
+  static std::string low_disk_of(const Lane& lane) {
+    const AnswerSink& sink = lane.config;
+    const bool is_path = (sink.kind == AnswerSink::Kind::kFile && sink.target != "-") || sink.kind == AnswerSink::Kind::kPictures;
+    const bool is_spooling = lane.health.is_failing() || lane.delivery->queue().size() > EventQueue::kBatchMax;
+    if (!is_path && !is_spooling) return {};
+    const DiskRoom room = disk_room(is_path ? sink.target : lane.path);
+    return room.is_low() ? room.describe() : "";
+  }
+
+  // In the log and at every notification sink. It is repeated daily.
+  void raise_disk_alarm() {
+    const SteadyTime now = std::chrono::steady_clock::now();
+    if (SteadyTime due = disk_check_due_; now < due || !disk_check_due_.compare_exchange_strong(due, now + kBetweenDiskChecks))
+      return;
+    const auto low = std::ranges::find_if(lanes_, [](const auto& lane) { return !low_disk_of(*lane).empty(); });
+    if (low == lanes_.end()) return;
+    disk_check_due_ = now + kBetweenDiskAlarms;
+    const std::string text = fmt::format("events for {} will be lost: {}", (*low)->name, low_disk_of(**low));
+    (*low)->health.warn(text);
+    Event alarm{.task = "storage", .source = options_.node.empty() ? "site" : options_.node, .taken_ms = wall_ms()};
+    alarm.id = fmt::format("{:x}-disk", alarm.taken_ms);
+    alarm.result = std::make_shared<const ModelResult>(OutputArrays());
+    alarm.reports = {{.alarm = {.kind = Alarm::Kind::kDisk, .start_ms = alarm.taken_ms, .text = text}}};
+    alarm.line = event_json(alarm);
+    for (const auto& lane : lanes_) {
+      const std::lock_guard lock(lane->mutex);
+      if (lane->config.notifies()) enqueue(*lane, alarm);
+    }
+  }
 
   // A task's states cannot pass from one entry to another, and the site's id decides about topics and connections.
   bool keeps_states(const AnswerSink& connection, const Routing& before, const Routing& after) const {
@@ -310,7 +362,7 @@ class DeliveryOutlet final : public Outlet {
       if (removed_keys.contains(lane->destination.key) || replacements.involves(lane->path)) continue;
       const std::vector<AnswerSink>& entries = wanted.at(lane->path);
       const AnswerSink connection = connection_part(lane->config);
-      const bool gets_leaves = std::ranges::any_of(entries, [](const AnswerSink& sink) { return sink.filter.cooldown_ms == 0; });
+      const bool gets_leaves = std::ranges::any_of(entries, is_owed_leaves);
       if (std::ranges::all_of(entries, [&](const AnswerSink& sink) { return connection_part(sink) == connection; }) &&
           (!options_.owed_leaves || gets_leaves == may_get_leaves(*lane)) && keeps_states(connection, backlog.routing, after))
         staying.push_back(lane);
@@ -320,7 +372,7 @@ class DeliveryOutlet final : public Outlet {
 
   bool may_get_leaves(const Lane& lane) const {
     return std::ranges::any_of(entries_,
-                               [&](const auto& entry) { return entry->lane == &lane && entry->config.filter.cooldown_ms == 0; });
+                               [&](const auto& entry) { return entry->lane == &lane && is_owed_leaves(entry->config); });
   }
 
   // REQUIRES: the lane's mutex is held, or start() is running.
@@ -435,7 +487,7 @@ class DeliveryOutlet final : public Outlet {
   Result<std::unique_ptr<Sink>> open_sink(Lane& lane, const OutletOptions& options, const Discovery& discovery) const {
     const AnswerSink& config = lane.config;
     switch (config.kind) {
-      case AnswerSink::Kind::kFile: return open_file_sink(config.target);
+      case AnswerSink::Kind::kFile: return open_file_sink(config.target, config.bytes_max);
       case AnswerSink::Kind::kCommand: return open_command_sink(config, options.folder, lane.health);
       case AnswerSink::Kind::kPictures: return open_picture_sink(config.target, config.bytes_max);
       case AnswerSink::Kind::kPost: return open_post_sink(config, lane.health);
@@ -477,6 +529,7 @@ class DeliveryOutlet final : public Outlet {
   std::uint64_t lost_with_sinks_ = 0;
   std::atomic<std::uint64_t> published_ = 0;
   std::atomic<bool> is_closed_ = false;
+  std::atomic<SteadyTime> disk_check_due_;
   std::mutex news_mutex_;
   std::vector<std::string> news_;  // guarded by news_mutex_
 };

@@ -67,6 +67,9 @@ class Outlet {
   // `sink`: its index in `sinks`.
   virtual void publish(std::size_t sink, Event event) = 0;
 
+  // The name of one of these sinks for which a source that can wait should do so, because its queue is nearly full; else empty.
+  virtual std::string awaited_sink(const std::vector<AnswerSink>& sinks) const = 0;
+
   // A sequence number that covers everything published so far.
   virtual std::uint64_t published() const = 0;
   // Every event up to this sequence number is delivered, spooled, filtered out or counted as lost. It lags by half a second at

@@ -1,4 +1,4 @@
-// Events as pictures in a folder: what was found is drawn on them. The oldest go when they take more room than they may.
+// Events as pictures in a folder: what was found is drawn on them. With a retention the oldest are deleted.
 #include <algorithm>
 #include <cstdio>
 #include <deque>
@@ -10,6 +10,7 @@
 
 #include "core/base/name.h"
 #include "core/base/text.h"
+#include "core/platform/disk_room.h"
 #include "core/platform/files.h"
 #include "core/platform/private_folders.h"
 #include "core/platform/wall_time.h"
@@ -20,9 +21,6 @@ namespace tideline::answers {
 namespace {
 
 namespace fs = std::filesystem;
-
-// A folder with more is slow to look at.
-constexpr std::size_t kPicturesMax = 100'000;
 
 // "20261224T081502.120-door-gw1-19b4e0a3c51-2f.jpg": sorted by name they are sorted by time, and the end is the event's id.
 std::string picture_name(const Event& event) {
@@ -39,6 +37,7 @@ class PictureSink : public Sink {
   // Creates the folder if it is missing. Pictures of earlier runs count against the limit; other files are not touched.
   std::error_code open() {
     if (const std::error_code failure = make_private_folders(folder_)) return failure;
+    if (bytes_max_ == 0) return {};
     const auto names = list_files(folder_);
     if (!names) return std::make_error_code(std::errc::permission_denied);
     written_.clear();
@@ -54,7 +53,6 @@ class PictureSink : public Sink {
             fmt::format("cannot write images to {}: {}", printable(folder_, 400), failure.message())};
   }
 
-  // Pictures are too large to spool, so one that cannot be written is not retried.
   std::vector<Reply> send(EventBatch events, const CancelToken& /*cancel*/) override {
     const Event& event = *events.front();
     if (!event.picture)
@@ -63,10 +61,13 @@ class PictureSink : public Sink {
                           "stored the result before a sink asked for images")};
     const auto picture = marked_picture(event);
     if (!picture) return {Reply::rejected(picture.error().message)};
+    if (const Status room = check_disk_room(folder_, picture->size()); !room) return {Reply::retry(room.error().message)};
     std::error_code failure;
     if (!fs::is_directory(folder_, failure)) failure = open();
     if (!failure) failure = write(picture_name(event), *picture);
-    return {failure ? Reply::rejected(describe(failure).message) : Reply::accepted()};
+    if (!failure) return {Reply::accepted()};
+    return {is_transient_disk_error(failure.value()) ? Reply::retry(describe(failure).message)
+                                                     : Reply::rejected(describe(failure).message)};
   }
 
  private:
@@ -99,8 +100,8 @@ class PictureSink : public Sink {
       fs::remove(part, ignored);
       return error;
     }
-    add(name);
-    while (written_.size() > 1 && (bytes_ > bytes_max_ || written_.size() > kPicturesMax)) {
+    if (bytes_max_ > 0) add(name);
+    while (written_.size() > 1 && bytes_ > bytes_max_) {
       bytes_ -= written_.front().bytes;
       fs::remove(folder_ + "/" + written_.front().name, error);
       written_.pop_front();

@@ -14,6 +14,7 @@
 #include "core/base/text.h"
 #include "core/endpoints/hours.h"
 #include "core/endpoints/zone.h"
+#include "runtime/sinks/event_age.h"
 
 namespace tideline::answers {
 namespace {
@@ -53,13 +54,17 @@ std::string visit_words(const nlohmann::json& visit) {
   return label_of(visit) + (is_leave ? " left " : " entered ") + zone;
 }
 
-std::string result_words(const nlohmann::json& answer) {
+std::string result_words(const nlohmann::json& line) {
+  const nlohmann::json& answer = member_of(line, "answer");
   std::vector<std::string> words;
   std::map<std::string, std::size_t> counts;
   for (const nlohmann::json& box : member_of(answer, "boxes")) ++counts[label_of(box)];
   words.reserve(counts.size());
   for (const auto& [label, count] : counts) words.push_back(count > 1 ? fmt::format("{} {}", count, label) : label);
-  if (const nlohmann::json& classes = member_of(answer, "classes"); !classes.empty()) words.push_back(label_of(classes.front()));
+  for (const nlohmann::json& each : member_of(answer, "classes")) {
+    words.push_back(label_of(each));
+    if (!line.contains("multi_label")) break;
+  }
   for (const nlohmann::json& alert : member_of(answer, "alerts")) words.push_back(word_of(alert) + " in alert");
   if (const std::string text = word_of(member_of(answer, "text")); !text.empty()) words.push_back(text);
   if (!words.empty()) return fmt::format("{}", fmt::join(words, ", "));
@@ -152,11 +157,10 @@ std::string alarm_words(const nlohmann::json& line) {
   return fmt::format("{}", fmt::join(words, ". "));
 }
 
-// Nothing unless the event is late.
-std::optional<std::time_t> late_time(const nlohmann::json& line, std::int64_t now_ms) {
-  constexpr std::time_t kLateSeconds = 300;
+// Nothing unless the event is old.
+std::optional<std::time_t> old_time(const nlohmann::json& line, std::int64_t now_ms) {
   const std::optional<std::time_t> time = seconds_of(word_of(member_of(line, "time")));
-  return time && (now_ms / 1000) - *time > kLateSeconds ? time : std::nullopt;
+  return time && is_old(std::int64_t{1000} * *time, now_ms) ? time : std::nullopt;
 }
 
 // What a notification reports, without its times, counts and readings.
@@ -171,7 +175,7 @@ std::set<std::string> subjects_of(const nlohmann::json& line) {
       subjects.insert(std::move(subject));
     }
   } else if (visit.is_object() || member_of(answer, "boxes").empty()) {
-    subjects.insert(visit.is_object() ? visit_words(visit) : result_words(answer));
+    subjects.insert(visit.is_object() ? visit_words(visit) : result_words(line));
   } else {
     for (const nlohmann::json& box : member_of(answer, "boxes")) subjects.insert(label_of(box));
   }
@@ -190,7 +194,7 @@ Notification notification_of(const Event& event, std::int64_t now_ms) {
     return word_of(member_of(alarm, "type")) == "end" || (is_of_value(alarm) && word_of(member_of(line, "incident")) == "digest");
   };
   Notification notification{event_sentence(event), !alarms.empty() && std::all_of(alarms.begin(), alarms.end(), is_quiet)};
-  const std::optional<std::time_t> time = late_time(line, now_ms);
+  const std::optional<std::time_t> time = old_time(line, now_ms);
   if (std::tm day{}; time && ::localtime_r(&*time, &day) != nullptr)
     notification.text +=
         fmt::format(" (as of {}-{:02}-{:02} {})", 1900 + day.tm_year, 1 + day.tm_mon, day.tm_mday, clock_words(*time));
@@ -206,21 +210,17 @@ std::string event_sentence(const Event& event) {
   const std::string time = word_of(member_of(line, "time"));
   if (line.contains("alarms")) return subject + ": " + alarm_words(line);
   const nlohmann::json& visit = member_of(line, "visit");
-  const std::string findings = visit.is_object() ? visit_words(visit) : result_words(member_of(line, "answer"));
+  const std::string findings = visit.is_object() ? visit_words(visit) : result_words(line);
   return subject + ": " + printable(findings, kFindingsBytesMax) + time_words(time);
 }
 
-bool is_superseded(const Event& event, std::span<const Event* const> later, std::int64_t now_ms) {
+std::string subject_if_old(const Event& event, std::int64_t now_ms) {
   const nlohmann::json line = nlohmann::json::parse(event.line, nullptr, false);
-  if (!late_time(line, now_ms)) return false;
-  const std::set<std::string> subjects = subjects_of(line);
-  return std::ranges::any_of(later, [&](const Event* other) {
-    return other->task == event.task && other->source == event.source &&
-           subjects_of(nlohmann::json::parse(other->line, nullptr, false)) == subjects;
-  });
+  if (!old_time(line, now_ms)) return {};
+  return fmt::format("{}/{}\n{}", event.task, event.source, fmt::join(subjects_of(line), "\n"));
 }
 
-PostContent chat_content(const Event& event, std::int64_t now_ms) {
+PostContent chat_content(const Event& event, std::int64_t now_ms, bool has_rung) {
   const auto [sentence, is_quiet] = notification_of(event, now_ms);
   // Slack and Telegram share `text`, and only Slack decodes entities, so what could mention somebody becomes its full-width form.
   std::string text, markdown;
@@ -236,7 +236,7 @@ PostContent chat_content(const Event& event, std::int64_t now_ms) {
                       {"message", text}};
   // For Telegram, Pushover and Discord. Slack has no such key.
   constexpr int kSuppressNotifications = 1 << 12;
-  if (is_quiet) body.update({{"disable_notification", true}, {"priority", -1}, {"flags", kSuppressNotifications}});
+  if (is_quiet || has_rung) body.update({{"disable_notification", true}, {"priority", -1}, {"flags", kSuppressNotifications}});
   return {.headers = {"Content-Type: application/json"},
           .body = body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)};
 }
@@ -248,7 +248,7 @@ PostContent json_content(const Event& event, std::string_view jpeg) {
   return content;
 }
 
-PostContent ntfy_content(const Event& event, std::string_view jpeg, std::int64_t now_ms) {
+PostContent ntfy_content(const Event& event, std::string_view jpeg, std::int64_t now_ms, bool has_rung) {
   const auto [sentence, is_quiet] = notification_of(event, now_ms);
   PostContent content{.headers = {"Content-Type: text/plain; charset=utf-8"}, .body = sentence};
   // The encoding of RFC 2047 takes any label through a header.
@@ -257,7 +257,7 @@ PostContent ntfy_content(const Event& event, std::string_view jpeg, std::int64_t
                            fmt::format("X-Message: =?UTF-8?B?{}?=", to_base64(sentence))},
                .body = std::string(jpeg)};
   // It overrides a priority in the address.
-  if (is_quiet) content.headers.emplace_back("X-Priority: low");
+  if (is_quiet || has_rung) content.headers.emplace_back("X-Priority: low");
   return content;
 }
 

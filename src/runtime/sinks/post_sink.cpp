@@ -1,6 +1,7 @@
 // Events to an HTTP server: one POST each, on one connection.
 #include <algorithm>
 #include <cstdlib>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -22,6 +23,8 @@ constexpr std::chrono::milliseconds kConnectTimeout{5'000};
 // Doubles after each timeout: a server that is merely slow would otherwise get the same event for ever.
 constexpr std::chrono::milliseconds kFirstTimeout{30'000};
 constexpr std::chrono::milliseconds kLongestTimeout{300'000};
+// After this time without an old notification of a subject, the next one belongs to another backlog.
+constexpr std::chrono::minutes kBacklogPause{10};
 // The body is read this long, so that the connection can be reused.
 constexpr std::chrono::seconds kBodyTime{1};
 // More than the longest token, which must be whole to be removed.
@@ -71,11 +74,12 @@ class PostSink : public Sink {
   std::vector<Reply> send(EventBatch events, const CancelToken& cancel) override {
     // The failure may have come from a secret that has been replaced since.
     if (const Status read = has_failed_ ? read_credentials() : Status(); !read) return {Reply::retry(read.error().message)};
-    if (has_backlog_ && !has_failed_ && config_.notifies() && is_superseded(*events.front(), events.subspan(1), wall_ms()))
-      return {Reply::rejected("after an outage, a late notification was replaced by a newer one")};
-    Reply reply = deliver(*events.front(), cancel);
+    const SteadyTime now = std::chrono::steady_clock::now();
+    std::erase_if(old_subjects_, [&](const auto& subject) { return now - subject.second > kBacklogPause; });
+    const std::string subject = config_.notifies() ? subject_if_old(*events.front(), wall_ms()) : "";
+    Reply reply = deliver(*events.front(), old_subjects_.contains(subject), cancel);
     has_failed_ = reply.needs_retry();
-    has_backlog_ = has_failed_ || (has_backlog_ && events.size() > 1);
+    if (!subject.empty() && reply.kind == Reply::Kind::kAccepted) old_subjects_[subject] = now;
     return {std::move(reply)};
   }
 
@@ -99,20 +103,20 @@ class PostSink : public Sink {
   }
 
   // An alert without its picture is better than none.
-  Reply deliver(const Event& event, const CancelToken& cancel) {
+  Reply deliver(const Event& event, bool has_rung, const CancelToken& cancel) {
     const std::string jpeg = picture_of(event);
-    Reply first = post(event, jpeg, cancel);
+    Reply first = post(event, jpeg, has_rung, cancel);
     if (jpeg.empty() || first.kind != Reply::Kind::kRejected) return first;
-    Reply second = post(event, "", cancel);
+    Reply second = post(event, "", has_rung, cancel);
     if (second.kind == Reply::Kind::kAccepted)
       health_.warn(first.reason + " to a picture, and accepted the event without it: check its limits for attachments");
     return second;
   }
 
-  PostContent content_of(const Event& event, std::string_view jpeg) const {
+  PostContent content_of(const Event& event, std::string_view jpeg, bool has_rung) const {
     switch (config_.format) {
-      case AnswerSink::Format::kChat: return chat_content(event, wall_ms());
-      case AnswerSink::Format::kNtfy: return ntfy_content(event, jpeg, wall_ms());
+      case AnswerSink::Format::kChat: return chat_content(event, wall_ms(), has_rung);
+      case AnswerSink::Format::kNtfy: return ntfy_content(event, jpeg, wall_ms(), has_rung);
       case AnswerSink::Format::kJson: break;
     }
     return json_content(event, jpeg);
@@ -143,8 +147,8 @@ class PostSink : public Sink {
     return config_.notifies() ? std::min(asked, DeliverySettings().longest_retry) : asked;
   }
 
-  Reply post(const Event& event, std::string_view jpeg, const CancelToken& cancel) {
-    const PostContent content = content_of(event, jpeg);
+  Reply post(const Event& event, std::string_view jpeg, bool has_rung, const CancelToken& cancel) {
+    const PostContent content = content_of(event, jpeg, has_rung);
     client_.start({.method = "POST",
                    .url = with_names(url_, event.task, event.source),
                    .headers = content.headers,
@@ -189,7 +193,7 @@ class PostSink : public Sink {
   http_client::Client client_;
   std::chrono::milliseconds timeout_ = kFirstTimeout;
   bool has_failed_ = false;
-  bool has_backlog_ = false;  // the queue has not been empty since a failure
+  std::map<std::string, SteadyTime> old_subjects_;  // that have rung, and when the last notification of each was sent
 };
 
 }  // namespace

@@ -171,7 +171,7 @@ TEST_F(PostTest, OnlyAChatGivesUpOnADeletedWebhook) {
   }
 }
 
-TEST_F(PostTest, AfterAnOutageLateRepeatsGiveWayToTheNewest) {
+TEST_F(PostTest, OldNotificationsRingOnceForEachSubject) {
   start_server();
   const auto event = [](const char* task, const std::string& year, const std::string& rest) {
     return Event{.task = task, .line = R"({"time":")" + year + R"(-01-01T00:00:00Z",)" + rest + "}"};
@@ -186,13 +186,14 @@ TEST_F(PostTest, AfterAnOutageLateRepeatsGiveWayToTheNewest) {
   phone.format = AnswerSink::Format::kNtfy;
   SinkHealth health("phone", "post");
   const auto opened = open_post_sink(phone, health).value();
-  ASSERT_TRUE(opened->send(queue, CancelToken::none()).at(0).needs_retry());
-  for (const char* expected : {"+-+++-+++", "+++++++++"}) {
-    std::string sent;
-    for (EventBatch rest = queue; !rest.empty(); rest = rest.subspan(1))
-      sent += opened->send(rest, CancelToken::none()).at(0).kind == Reply::Kind::kAccepted ? '+' : '-';
-    EXPECT_EQ(sent, expected);
+  ASSERT_TRUE(opened->send(queue, CancelToken::none()).at(0).needs_retry()) << "one that was refused has not rung";
+  std::string rings;
+  for (const Event* each : queue) {
+    const std::size_t before = slurp("heads").size();
+    ASSERT_EQ(opened->send(std::vector{each}, CancelToken::none()).at(0).kind, Reply::Kind::kAccepted);
+    rings += slurp("heads").find("X-Priority: low", before) == std::string::npos ? '+' : '-';
   }
+  EXPECT_EQ(rings, "+-+++--++");
 }
 
 TEST_F(PostTest, WebhooksOfOneHostAreNamedByWhatTheyGet) {

@@ -64,7 +64,7 @@ inline bool is_transient_disk_error(int error) { return error == ENOSPC || error
 
 // They fail for a configuration that cannot work (a missing folder, an unreadable password file), never for a destination that is
 // unavailable or a disk that is full. `health` takes warnings and must outlive the sink.
-Result<std::unique_ptr<Sink>> open_file_sink(const std::string& path);
+Result<std::unique_ptr<Sink>> open_file_sink(const std::string& path, Bytes bytes_max);
 std::unique_ptr<Sink> open_command_sink(const AnswerSink& config, const std::string& folder, SinkHealth& health);
 Result<std::unique_ptr<Sink>> open_picture_sink(const std::string& folder, Bytes bytes_max);
 Result<std::unique_ptr<Sink>> open_post_sink(const AnswerSink& config, SinkHealth& health);

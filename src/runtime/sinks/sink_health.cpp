@@ -68,9 +68,15 @@ std::string SinkHealth::send_error() const {
   return send_error_;
 }
 
+bool SinkHealth::is_failing() const {
+  const std::lock_guard lock(mutex_);
+  return !send_error_.empty();
+}
+
 SinkStatus SinkHealth::status() const {
   const std::lock_guard lock(mutex_);
   SinkStatus status{.name = name_, .kind = kind_, .delivered = delivered_, .lost = lost_, .error = send_error()};
+  status.is_failing = !send_error_.empty();
   status.last_error = status.error == send_error_ ? last_error_ : status.error;
   if (status.error.empty()) status.error = rejection_;
   if (!spool_error_.empty()) status.error += (status.error.empty() ? "" : "; ") + spool_error_;

@@ -31,6 +31,7 @@ class SinkHealth {
   // A problem that costs no event. Each text is logged once.
   void warn(const std::string& text);
 
+  bool is_failing() const;
   // Without `queued`.
   SinkStatus status() const;
   // Lines for the log since the last call. Repeated errors and losses are rate-limited, unless this is the last call.

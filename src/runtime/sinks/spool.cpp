@@ -105,28 +105,16 @@ Result<std::int64_t> Spool::commit(std::span<const std::int64_t> remove, std::sp
   return std::exchange(last_row_, last_row_ + static_cast<std::int64_t>(add.size())) + 1;
 }
 
-Status Spool::drop(std::int64_t row, std::uint64_t count) {
-  std::uint64_t size = size_;
-  TIDELINE_CHECK_OK(database_->transaction([&](SQLite::Database& db) {
-    SQLite::Statement erase(db, "DELETE FROM events WHERE id IN (SELECT id FROM events WHERE id > ? ORDER BY id LIMIT ?)");
-    erase.bind(1, row);
-    erase.bind(2, static_cast<std::int64_t>(count));
-    size -= std::min(size, static_cast<std::uint64_t>(erase.exec()));
-    write_info(db, destination_, size);
-  }));
-  size_ = size;
-  return {};
-}
-
 // What was read before an error stays in `events`.
-Status Spool::select(std::int64_t row, const char* order, std::int64_t count, std::vector<SpooledEvent>& events) {
+Status Spool::select(std::int64_t row, const char* order, std::int64_t count, std::uint64_t bytes,
+                     std::vector<SpooledEvent>& events) {
   const std::string names = version_ == 1 ? field_of_line("task") + ", " + field_of_line("source") : "task, source";
   return database_->run([&](SQLite::Database& db) {
     SQLite::Statement rows(
         db, fmt::format("SELECT id, {}, line, topic FROM events WHERE id > ? ORDER BY id {} LIMIT ?", names, order));
     rows.bind(1, row);
     rows.bind(2, count);
-    while (rows.executeStep())
+    for (std::uint64_t taken = 0; taken < bytes && rows.executeStep(); taken += events.back().event.line.size())
       events.push_back({.row = rows.getColumn(0).getInt64(),
                         .event = {.task = rows.getColumn(1).getString(),
                                   .source = rows.getColumn(2).getString(),
@@ -135,18 +123,18 @@ Status Spool::select(std::int64_t row, const char* order, std::int64_t count, st
   });
 }
 
-Result<std::vector<SpooledEvent>> Spool::read(std::int64_t row, std::size_t count) {
+Result<std::vector<SpooledEvent>> Spool::read(std::int64_t row, std::size_t count, std::uint64_t bytes) {
   std::vector<SpooledEvent> events;
-  TIDELINE_CHECK_OK(select(row, "ASC", static_cast<std::int64_t>(count), events));
+  TIDELINE_CHECK_OK(select(row, "ASC", static_cast<std::int64_t>(count), bytes, events));
   return events;
 }
 
 std::vector<SpooledEvent> Spool::salvage(std::int64_t row) {
   constexpr std::int64_t kNoLimit = -1;
   std::vector<SpooledEvent> events;
-  if (select(row, "ASC", kNoLimit, events)) return events;
+  if (select(row, "ASC", kNoLimit, UINT64_MAX, events)) return events;
   std::vector<SpooledEvent> tail;
-  (void)select(events.empty() ? row : events.back().row, "DESC", kNoLimit, tail);  // ends at the damage, too
+  (void)select(events.empty() ? row : events.back().row, "DESC", kNoLimit, UINT64_MAX, tail);  // ends at the damage, too
   std::move(tail.rbegin(), tail.rend(), std::back_inserter(events));
   return events;
 }

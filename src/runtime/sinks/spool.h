@@ -43,10 +43,8 @@ class Spool {
 
   // One transaction. Returns the row of the first added event; the others follow without gaps.
   Result<std::int64_t> commit(std::span<const std::int64_t> remove, std::span<const Event* const> add);
-  // Removes the first `count` events after `row`.
-  Status drop(std::int64_t row, std::uint64_t count);
-  // The first `count` events after `row`.
-  Result<std::vector<SpooledEvent>> read(std::int64_t row, std::size_t count);
+  // The first `count` events after `row`, up to the one with which their lines reach `bytes`.
+  Result<std::vector<SpooledEvent>> read(std::int64_t row, std::size_t count, std::uint64_t bytes = 64'000'000);
   // All events after `row` that can be read. Of a damaged file, those before the first and after the last damaged page.
   std::vector<SpooledEvent> salvage(std::int64_t row);
 
@@ -55,7 +53,7 @@ class Spool {
 
  private:
   Spool(sqlite::Database database, std::string destination);
-  Status select(std::int64_t row, const char* order, std::int64_t count, std::vector<SpooledEvent>& events);
+  Status select(std::int64_t row, const char* order, std::int64_t count, std::uint64_t bytes, std::vector<SpooledEvent>& events);
 
   std::unique_ptr<sqlite::Database> database_;
   std::string destination_;

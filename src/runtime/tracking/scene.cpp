@@ -96,9 +96,11 @@ std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, Stea
   last_.reset();
   is_slow_ = !frame.position_ms && frame.latency > Millis(kSparseGapMs);
   for (const auto& [key, stay] : stays_) {
-    if (!stay.is_open() && (!is_slow_ || stay.unconfirmed_id.empty())) continue;
+    if (!stay.is_open() && stay.unconfirmed_id.empty()) continue;
     if (stay.is_open()) std::ranges::find(frame.zones, key.second, &answers::ZoneObjects::zone)->objects.push_back(stay.label);
-    if (!last_) last_ = Event{.task = frame.task, .source = frame.source, .number = frame.number, .nodes = frame.nodes};
+    if (!last_)
+      last_ = Event{
+          .task = frame.task, .source = frame.source, .taken_ms = frame.taken_ms, .number = frame.number, .nodes = frame.nodes};
   }
   std::vector<Event> events = std::move(step.events);
   frame.result = std::make_shared<const ModelResult>(std::move(result));
@@ -264,6 +266,13 @@ std::vector<Event> Scene::end(std::string_view reason, std::int64_t time_ms) {
   stays_.clear();
   tracker_.clear();
   last_.reset();
+  return events;
+}
+
+std::vector<Event> Scene::open_first_sightings() {
+  std::vector<Event> events;
+  for (auto& [key, stay] : stays_)
+    if (last_ && !stay.unconfirmed_id.empty()) events.push_back(enter_unconfirmed(stay, *last_));
   return events;
 }
 

@@ -32,6 +32,8 @@ class Scene {
                                   double start_score = answers::kVisitScore);
   // The leaves of all open visits, at `time_ms` since 1970. Objects that are seen afterwards are new.
   std::vector<answers::Event> end(std::string_view reason, std::int64_t time_ms);
+  // The enters of objects that the last frame alone has shown, once no frame is expected that could refute them.
+  std::vector<answers::Event> open_first_sightings();
   // An enter, or a leave with the reason "stopped", of each open visit, for a sink that comes or goes. The visits continue.
   std::vector<answers::Event> open_visits(answers::Visit::Type type, std::int64_t time_ms) const;
 

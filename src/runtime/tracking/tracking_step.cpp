@@ -34,7 +34,7 @@ TrackingStep::Sinks edited_sinks(const std::string& task, TrackingStep::Sinks pr
                                  const TrackingStep::Sinks& all) {
   if (const auto edited = tasks.find(task); edited != tasks.end()) present = edited->second;
   std::erase_if(present,
-                [&](const answers::AnswerSink& sink) { return !sink.filter.visits || std::ranges::count(all, sink) == 0; });
+                [&](const answers::AnswerSink& sink) { return !sink.wants_visits() || std::ranges::count(all, sink) == 0; });
   return present;
 }
 
@@ -221,6 +221,8 @@ void TrackingStep::tick(SteadyTime now) {
     source->is_removed = running_ && !running_->contains(key.first);
     if (source->is_removed) sources_.erase(key);
     lock.unlock();
+    // A sender of single images may send no second one for hours.
+    if (source->gaps[0] == Nanos(0)) publish(source->scene.open_first_sightings(), *source);
     if (source->is_removed || (silence >= kSilenceMin && source->scene.has_visits()))
       publish(source->scene.end(source->is_removed ? "stopped" : "timeout", wall_ms()), *source);
   }

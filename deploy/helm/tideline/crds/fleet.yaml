@@ -325,7 +325,7 @@ spec:
                       description: Publish Home Assistant discovery and state.
                       type: boolean
                     version:
-                      description: MQTT protocol version.
+                      description: MQTT protocol version; by default the newest that the broker has.
                       enum:
                       - 3.1.1
                       - 5
@@ -441,7 +441,7 @@ spec:
                       description: Publish Home Assistant discovery and state.
                       type: boolean
                     version:
-                      description: MQTT protocol version.
+                      description: MQTT protocol version; by default the newest that the broker has.
                       enum:
                       - 3.1.1
                       - 5
