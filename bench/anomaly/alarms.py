@@ -8,10 +8,13 @@ Starts are those of the alarms' state, before grouping. The baseline is a plain 
 of scores up to 0.8.
 
 For accepted periods the labels stand in for the owner, who accepts each false alarm a day after its start, unless it has reached a
-fault. `train` then gets the recording and the periods as separate sensors, which is the fit of `watch --accept`.
+fault. The period is written into the kept readings of a site, where `watch --accept` takes it.
 """
+import hashlib
 import json
 import os
+import shutil
+import struct
 import sys
 from collections import Counter
 from dataclasses import dataclass, field
@@ -19,7 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from harness import Workspace
-from recordings import SETS, WINDOW, Machine, Replay, Row, unix_time
+from recordings import SETS, WINDOW, Replay, Row, unix_time
 
 REACTION_S = 86400
 # Their faults are not in the order of time.
@@ -50,16 +53,32 @@ def train(work: Workspace, *parts: list[Row]) -> None:
     work.tideline(f"train --anomaly normal.csv --out model --fields {names} --readings", "{sensor: part, clock: unix}")
 
 
+def new_site(work: Workspace, rows: list[Row]) -> None:
+    """With the trained model."""
+    shutil.rmtree(work.folder / "site", ignore_errors=True)
+    write(work.folder / "first.csv", rows[:WINDOW])
+    work.tideline("watch model --save site --dashboard off --profile-time 0.1", "task={file: first.csv, sensor: none, clock: unix}")
+
+
+def accept(work: Workspace, rows: list[Row]) -> None:
+    """docs/internals/formats/kept-readings.md has the format."""
+    head = {"readings": 1, "interval_ms": 0, "fields": [f"x{index}" for index in range(len(rows[0][1]))]}
+    values = [float(cell) for _, cells in rows if all(cells) for cell in cells]
+    batch = struct.pack(f"<qII{len(values)}f", 1000 * int(rows[-1][0]), 0, len(values), *values)
+    (work.folder / "site/readings/1+task.readings").write_bytes(f"{json.dumps(head)}\n".encode() + hashlib.sha256(batch).digest()[:8] + batch)
+    work.tideline("watch --site site --accept task --profile-time 0.1")
+
+
 def take_events(path: Path) -> list[Any]:
     events = [json.loads(line) for line in path.read_text().splitlines()]
     path.unlink()
     return events
 
 
-def run(work: Workspace, rows: list[Row], first: int = 0) -> Outcome:
+def run(work: Workspace, rows: list[Row], first: int = 0, model: str = "model") -> Outcome:
     """Of the rows from `first` on."""
     write(work.folder / "later.csv", rows[max(0, first - WINDOW + 1):])
-    work.tideline("run model/model.onnx --events all.jsonl --events", "{file: alarms.jsonl, changes: true}",
+    work.tideline(f"run {model}/model.onnx --events all.jsonl --events", "{file: alarms.jsonl, changes: true}",
                   "--events", "{file: starts.jsonl, changes: true, cooldown: 1ms}",
                   "--input", "{file: later.csv, sensor: none, clock: unix}")
     row_at = {time: index for index, (time, _) in enumerate(rows)}
@@ -101,15 +120,15 @@ def next_period(replay: Replay, outcome: Outcome, after: int) -> tuple[int, int,
     return None
 
 
-def with_accepting(work: Workspace, machine: Machine, replay: Replay, outcome: Outcome) -> Outcome:
-    periods, period = [], next_period(replay, outcome, -1)
+def with_accepting(work: Workspace, replay: Replay, outcome: Outcome) -> Outcome:
+    if period := next_period(replay, outcome, -1):
+        new_site(work, replay.rows)
     while period:
         start, end, due = period
-        periods.append(replay.rows[max(0, start - WINDOW + 1):end])
-        train(work, machine.normal, *periods)
+        accept(work, replay.rows[max(0, start - WINDOW + 1):end])
         # The next model often comes soon, and the rest need not be replayed with this one.
         for stop in [due + rows for rows in (500, 2500) if due + 2 * rows < len(replay.rows)] + [len(replay.rows)]:
-            later = run(work, replay.rows[:stop], due)
+            later = run(work, replay.rows[:stop], due, "site/models")
             continues = due in later.in_alarm and later.in_alarm[due] <= outcome.in_alarm.get(due - 1, frozenset())
             outcome = Outcome({row: score for row, score in outcome.scores.items() if row < due} | later.scores,
                               [row for row in outcome.starts if row < due] + [row for row in later.starts if row >= due],
@@ -154,7 +173,7 @@ def measure(folder: Path, accepts: bool) -> dict[tuple[str, str], Counter[str]]:
                     own = run(work, replay.rows)
                     outcomes = {"alarms": own, "plain latch": plain_latch(own.scores)}
                     if accepts:
-                        outcomes["accepted"] = own if name in WITHOUT_ACCEPTING else with_accepting(work, machine, replay, own)
+                        outcomes["accepted"] = own if name in WITHOUT_ACCEPTING else with_accepting(work, replay, own)
                     for rule, outcome in outcomes.items():
                         for key in (name, rule), ("all", rule):
                             totals.setdefault(key, Counter()).update(count(replay, outcome))

@@ -97,8 +97,9 @@ class MixedSite(Commands):
         self.assertTrue(self.next_result("door")["boxes"])
 
         printed = self.restart(lambda: self.change("--phone", "--dashboard", self.dashboard))
-        with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
+        with self.assertRaisesRegex(urllib.error.HTTPError, "401") as refusal:
             self.ask("pause", {"task": "door"})
+        self.assertRegex(refusal.exception.read(), b"as owner.*secrets/phone-login")
         password = re.search(r"password (\S+)", printed)[1]
         self.login = {"Authorization": "Basic " + base64.b64encode(f"owner:{password}".encode()).decode()}
         self.feed("new", 48)
@@ -110,6 +111,7 @@ class MixedSite(Commands):
         self.change("yard", "--pause")
         self.ask("pause", {"task": "door"})
         self.assertEqual(self.status()["paused"], ["door", "yard"])
+        self.wait_until(self.site, lambda: re.search(r"door(, yard)?: paused", self.log.read_text()))
         with self.assertRaisesRegex(urllib.error.HTTPError, "400"):
             self.ask("pause", {"task": "--changes"})
         self.ask("pause", {"task": "door", "paused": False})
@@ -142,14 +144,14 @@ class MixedSite(Commands):
         self.site.send_signal(signal.SIGINT)
         self.finish(self.site)
         (self.folder / "pump.csv").unlink()
-        self.assertRegex(self.change("--accept", "pump/north"), r"(?s)of \d alarms.*flow: a normal average was 4\d.* is now .* to 1\d\d")
+        self.assertRegex(self.change("--accept", "pump/north"), r"as normal: flow 5\d.* to 6\d.*, flow 9\d.* to 10\d")
         self.run_site("--history-days", "1")
         self.change("door", "--zone", "porch=0,0,1,0,1,1")
         self.wait_until(self.site, lambda: any("pump.csv" in (task.get("why") or "") for task in self.status()["tasks"]))
 
         self.tideline("fleet remove home pump")
-        self.assertIn("no longer accepted", self.change("--unset", "accept"))
         self.assertEqual((self.folder / "home/models/pump/model.onnx").read_bytes(), (self.folder / "pump/model.onnx").read_bytes())
+        self.assertIn("no longer accepted", self.change("--unset", "accept"))
         self.change("--unset", "history-days")
         self.assertRegex((self.folder / "home/tideline-site.yaml").read_text(), r"history-days\W+14")
 

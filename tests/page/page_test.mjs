@@ -20,6 +20,7 @@ const browserPath =
 assert(browserPath, 'no chromium on the PATH: tools/setup test-all installs it, or name one in TIDELINE_CHROMIUM');
 const kPatience = 60_000;
 const kNasty = '<img src=x onerror="document.title=1">';
+const kKitchen = 'K\u00fcche: "Tom\'s" <b>';
 
 const folder = mkdtempSync(join(tmpdir(), 'tideline-page-'));
 const children = [];
@@ -364,9 +365,10 @@ async function drawZones(page, url) {
   await page.getByRole('link', { name: 'Live' }).tap();
   await page.locator('#sensors').waitFor({ state: 'hidden' });
   await open();
+  await page.getByLabel('Name').fill(kKitchen);
   await draw('tap', triangle);
   await findsNothingSerious(page, 'zone editor, on a phone');
-  assert.deepEqual(await save('zone-2'), triangle);
+  assert.deepEqual(await save(kKitchen), triangle);
   await open('drive');
   page.once('dialog', (question) => question.accept());
   await button('Delete zone').tap();
@@ -436,10 +438,10 @@ tasks:
   await page.locator('figure', { hasText: 'shed' }).locator('.trouble', { hasText: 'offline' }).waitFor();
   assert.doesNotMatch(await page.locator('main').innerText(), /\[[a-z]+\]/);
   await findsNothingSerious(page, 'sensors');
-  await page.locator('figure', { hasText: 'porch' }).locator('.trouble', { hasText: '--unset pause' }).waitFor();
+  await page.locator('figure', { hasText: 'porch' }).locator('.trouble', { hasText: 'paused' }).waitFor();
   await adviseSlowCameras(page);
-  await pressTwice(page);
   await drawZones(page, url);
+  await pressTwice(page);
   // A real sensor would take 30 s to get this row.
   const unchecked = { task: 'pumps', sensor: 'new', state: 'silent', silent: true, time_ms: 1, values: [] };
   await page.route(/\/sensors\?/, (route) => route.fulfill({ json: { sensors: [unchecked], matches: 1 } }));
@@ -449,20 +451,71 @@ tasks:
   assert.equal((await up.ended).code, 0);
 }
 
-/** A command that is given while another is pending is sent too, and its success does not hide the other's failure. */
+/** An edit that is made while another is pending is sent too, and a refusal stands beside its own button. */
 async function pressTwice(page) {
-  const sent = [];
-  await page.route(/\/pause$/, (route) => {
-    sent.push(route.request().postDataJSON().task);
-    return route.fulfill(sent.length === 1 ? { status: 400, json: { error: 'the disk is full' } } : { json: { notes: [] } });
-  });
-  await page.evaluate(async () => {
-    const { runCommand } = await import('./commands.js');
-    const status = document.getElementById('pause-status');
-    await Promise.all(['gate', 'shed'].map((task) => runCommand('pause', { task }, status, () => '')));
-  });
-  assert.deepEqual(sent, ['gate', 'shed']);
-  assert.equal(await page.locator('#pause-status').textContent(), 'Not changed: the disk is full');
+  const tile = (name) => page.locator('figure', { hasText: name });
+  await page.route(/\/pause$/, (route) => route.fulfill({ status: 400, json: { error: 'the disk is full' } }), { times: 1 });
+  await tile('shed').getByRole('button', { name: 'Pause' }).waitFor();
+  await page.evaluate(() => ['Resume porch', 'Pause shed'].forEach((name) => document.querySelector(`[aria-label="${name}"]`).click()));
+  await tile('shed').locator('.trouble', { hasText: 'paused' }).waitFor();
+  assert.equal(await tile('porch').getByRole('status').textContent(), 'Not changed: the disk is full');
+  await page.locator('#events li', { hasText: 'shed: paused' }).waitFor({ state: 'attached' });
+}
+
+/** A young alarm is accepted, and undone after its sensor is forgotten. Then the site freezes, and comes back. */
+async function acceptOnAPhone(browser) {
+  const flows = (count, level) => Array.from({ length: count }, (_, i) => level + Math.sin(i * i));
+  writeFileSync(join(folder, 'flow.csv'), `flow\n${flows(300, 50).join('\n')}\n`);
+  execFileSync(binary, ['train', '--anomaly', 'flow.csv', '--window', '8', '--out', 'flow'], { cwd: folder });
+  const free = createServer();
+  await new Promise((resolve) => free.listen(0, '127.0.0.1', resolve));
+  const address = `127.0.0.1:${free.address().port}`;
+  await new Promise((resolve) => free.close(resolve));
+  const up = start('watch', 'flow', `pumps={listen: '${address}', fields: [flow]}`, '--site', 'mill', '--page', '127.0.0.1:0', '--profile-time', '0.1');
+  const url = (await up.says(/page at (\S+)/))[1];
+  const page = await browser.newPage({ hasTouch: true, viewport: { width: 390, height: 500 } });
+  page.setDefaultTimeout(kPatience);
+  page.on('dialog', (question) => question.accept());
+  await page.goto(url);
+  await page.locator('#summary', { hasText: '1 of 1 task run' }).waitFor();
+  await page.request.post(`http://${address}/v1/readings/pumps/north`, { data: [...flows(20, 50), ...flows(2, 90)] });
+  const isInWindow = (locator) =>
+    locator.evaluate((element) => {
+      const { left, top, width, height } = element.getBoundingClientRect();
+      return document.elementFromPoint(left + width / 2, top + height / 2) === element;
+    });
+
+  await page.getByText('1 recent alert').tap();
+  const button = page.getByRole('button', { name: 'This was normal' });
+  assert((await button.boundingBox()).height >= 40);
+  await button.tap();
+  const outcome = page.getByText(/^Now normal: flow 8\d[.\d]* to 9\d[.\d]*\.$/);
+  await outcome.waitFor();
+  await page.locator('#sensors .badge', { hasText: /Normal|Silent/ }).waitFor();
+  assert(await isInWindow(outcome));
+  await findsNothingSerious(page, 'an accepted incident');
+
+  assert((await page.request.post(`${url}forget`, { data: { task: 'pumps', sensor: 'north' } })).ok());
+  await page.locator('#sensors > li').waitFor({ state: 'detached' });
+  await page.getByText('1 incident accepted as normal').tap();
+  await page.locator('#accepted li', { hasText: /north \(pumps\).*flow 8/ }).getByRole('button', { name: 'Undo' }).tap();
+  await page.locator('#accepted').waitFor({ state: 'hidden' });
+  assert.deepEqual(readFileSync(join(folder, 'mill/models/model.onnx')), readFileSync(join(folder, 'flow/model.onnx')));
+
+  await page.getByRole('link', { name: 'System' }).tap();
+  await page.locator('#sliders').scrollIntoViewIfNeeded();
+  const notice = page.locator('.stale #connection', { hasText: 'Disconnected' });
+  up.child.kill('SIGSTOP');
+  try {
+    await notice.waitFor();
+    assert(await isInWindow(notice));
+  } finally {
+    up.child.kill('SIGCONT');
+  }
+  await notice.waitFor({ state: 'detached' });
+  await page.close();
+  up.child.kill('SIGINT');
+  await up.ended;
 }
 
 /** The state of the real site, multiplied to 90 gateways and 1,000 tasks, of which one gateway is dead and one task late. */
@@ -577,6 +630,7 @@ async function test() {
     await showVisits(browser, nodes.gw2.address);
     await showUnderAPath(browser);
     await runSite(browser);
+    await acceptOnAPhone(browser);
   } finally {
     await browser.close();
   }

@@ -200,13 +200,22 @@ class Site(Pump):
         self.assertEqual(self.request("accept", alarm, "text/plain")[0], 415)
         status, reply = self.request("accept", alarm | {"start_ms": 1})
         self.assertRegex(f"{status} {reply['error']}", "^400 the site has no readings")
-        self.assertIn("flow: a normal average was 4", "".join(self.request("accept", alarm | {"incident": True})[1]["notes"]))
-        self.assertIs(self.request("sensors")[1]["sensors"][0]["alerts"][0]["accepted"], True)
+        # The reply has the readings up to the latest result, and the row does not wait for the next one.
+        self.send(self.pump(1, flow=70))
+        (period,) = self.request("accept", alarm | {"incident": True})[1]["periods"]
+        self.assertEqual((period["readings"], period["alarms"]), (31 + 2 * len(raised) + 1, [alert["start_ms"]]))
+        self.assertRegex(period["normal"], r"^flow 6\d[.\d]* to 7\d[.\d]*$")
+        (row,) = self.request("sensors")[1]["sensors"]
+        self.assertEqual((row["values"][0].get("alert"), row["alerts"][0]["accepted"]), (None, True))
         self.send(raised + self.pump(40))
         self.expect("start value flow", "end value flow")
         self.assertEqual(config.read_text(), edited)
 
-        self.assertEqual(self.request("accept", alarm | {"accepted": False})[0], 200)
+        self.assertEqual(self.request("forget", {"task": "pumps", "sensor": "north"})[0], 200)
+        self.assertEqual(self.request("sensors")[1], {"sensors": [], "matches": 0, "accepted": [period]})
+        self.assertEqual(self.tideline("fleet status plant -o json").json()["accepted"], [period])
+        self.assertIn(f"accepted    {period['name']}: flow 6", self.tideline("fleet status plant").stdout)
+        self.assertEqual(self.request("accept", alarm | {"accepted": False})[1], {"accepted": False, "periods": [period]})
         self.assertEqual(model.read_bytes(), (self.folder / "pump/model.onnx").read_bytes())
         self.send(raised)
         self.expect("start value flow", "end value flow", "start value flow")
@@ -214,29 +223,30 @@ class Site(Pump):
         # The stored sample is a period of this pump, and applies to a newly trained model too.
         shutil.copytree(ROOT / "tests/stored/alarms-1/accepted", self.folder / "plant/readings/accepted", dirs_exist_ok=True)
         self.train(self.pump(400))
-        self.assertIn("and 1 accepted period", self.tideline("watch pump --site plant --profile-time 0.1").stderr)
+        self.tideline("watch pump --site plant --profile-time 0.1")
         self.send(raised)
         self.expect(*["start value flow", "end value flow"] * 2)
         self.send(self.pump(40, flow=-500))
         self.send(self.pump(10, flow=-500, heat=90))
         site.stop()
 
-        # The period of the heat has the faulty flow too.
-        refusal = self.tideline("watch --site plant --accept pumps/north@2", exit_code=None).stderr
-        self.assertIn("began during the alarm", refusal)
-        # With the window that raised the flow's alarm, and without the one that raised the heat's.
-        self.assertIn("accepted 40 readings", self.tideline("watch --site plant --accept", re.search(r"pumps/north@\S+Z", refusal)[0]).output)
+        def accept(name):
+            return re.search("accepted as normal: (.*); --unset", self.tideline("watch --site plant --accept", name).stderr)[1]
+
         several = self.tideline("watch --site plant --accept pumps/north@2", exit_code=3).stderr
         self.assertIn("matches several recent alarms", several)
-        self.tideline("watch --site plant --accept", re.findall(r"pumps/north@\S+Z", several)[-1])
-        whole = self.tideline("watch --site plant --accept pumps/north").stderr
-        self.assertIn("of 4 alarms", whole)
-        self.assertIn("and 1 accepted period", self.tideline("watch --site plant --unset", "accept=" + re.search(r"pumps/north@\S+Z\+", whole)[0]).stderr)
+        *_, flow, heat = re.findall(r"pumps/north@\S+Z", several)
+        self.assertRegex(accept(flow), r"^flow -50\d to -49\d$")
+        # The readings of the heat's alarm have that flow too, so its period replaces the flow's.
+        self.assertRegex(accept(heat), r"^flow -50\d to -49\d, heat 89[.\d]* to 90")
+        self.assertIn("1 period is no longer", self.tideline("watch --site plant --unset", "accept=" + heat).stderr)
+        self.assertRegex(accept("pumps/north"), r"^flow -50\d to -49\d, flow 6\d.* to 7\d.*, heat")
 
         # The quota deletes the oldest file first, which has the start of the first alarm.
+        self.tideline("watch --site plant --unset accept")
         first = re.search(r"pumps/north@\S+Z", self.tideline("watch --site plant --accept pumps", exit_code=3).stderr)[0]
         min(self.folder.glob("plant/readings/*.readings")).unlink()
-        self.assertIn("no longer kept", self.tideline("watch --site plant --accept", first, exit_code=3).stderr)
+        self.assertRegex(accept(first), r"^flow 6\d[.\d]* to 7\d[.\d]*$")
 
         self.new_service("fleet", [BINARY, "fleet", "up", "plant", "--profile-time", "0.1"], "control at").start()
         self.assertEqual(self.request("accept", alarm)[0], 403)

@@ -7,11 +7,14 @@
 
 #include <fmt/format.h>
 
+#include "control/site/folder.h"
 #include "core/base/address.h"
 #include "core/base/log.h"
 #include "core/base/text.h"
 #include "net/http/generated_key.h"
 #include "options/http_options.h"
+#include "planning/fleet/fleet_loader.h"
+#include "train/accept/accepted_periods.h"
 
 namespace tideline::app {
 namespace {
@@ -70,7 +73,8 @@ void add_page_option(CLI::App& command, PageArguments& arguments) {
                   "Origins whose pages may show the dashboard in a frame, separated by commas, such as "
                   "https://home.example.org:8123 (default: none)")
       ->type_name("ORIGINS");
-  command.add_flag("--dashboard-edit", arguments.edits, "Draw zones on the dashboard and save them in the fleet file");
+  command.add_flag("--dashboard-edit", arguments.edits,
+                   "Let the dashboard draw zones, pause cameras, accept incidents and forget sensors");
   const page::VisitRetention retention;
   command
       .add_option("--history-days", arguments.history_days,
@@ -109,6 +113,7 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
   if (!arguments.embedders.empty() && address == "off")
     return Error{ErrorCode::kInvalidArgument, "--dashboard-embed needs the dashboard: remove --dashboard off"};
   TIDELINE_TRY(page::Exposure exposure, page::parse_exposure(arguments.url, arguments.embedders));
+  exposure.has_phone_login = arguments.http.logins.ends_with(site::kPhoneLoginFile);
   if (address == "off") return std::unique_ptr<page::SitePage>();
   const auto listen = parse_address(address.empty() ? "127.0.0.1:0" : address);
   if (!listen) return with_context(listen.error(), "--dashboard");
@@ -125,16 +130,27 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
     log(LogLevel::kWarning, fmt::format("the dashboard is not available: {}", page.error().message));
     return std::unique_ptr<page::SitePage>();
   }
+  (*page)->read_accepted_with(accepted::periods_json);
   TIDELINE_CHECK_OK(print_access(context, **page, security));
   return page;
 }
 
-std::shared_ptr<page::ZoneEditor> open_zone_editor(page::SitePage* page, const PageArguments& arguments, const std::string& file,
-                                                   page::ZoneEditor::Reload reload) {
+std::shared_ptr<void> allow_page_edits(page::SitePage* page, const PageArguments& arguments, const std::string& file,
+                                       page::PageEditor::Ask ask) {
   if (page == nullptr || !(arguments.edits || arguments.edits_by_default)) return nullptr;
-  auto editor = std::make_shared<page::ZoneEditor>(file, std::move(reload));
-  page->allow_edits(editor);
-  return editor;
+  const auto accept = [file](site::FolderEdit& edit, const std::string& alarm, bool is_accepted) -> Result<nlohmann::json> {
+    TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_partial_fleet(file));
+    std::vector<accepted::Period> periods;
+    if (is_accepted) {
+      TIDELINE_TRY(periods.emplace_back(), accepted::accept_period(edit, fleet, alarm));
+    } else {
+      TIDELINE_TRY(periods, accepted::withdraw_periods(edit, fleet, alarm));
+    }
+    nlohmann::json list = nlohmann::json::array();
+    for (const accepted::Period& period : periods) list.push_back(period.json());
+    return list;
+  };
+  return page->allow_edits(file, std::move(ask), accept);
 }
 
 void PageFollower::update() {

@@ -40,9 +40,9 @@ Result<std::unique_ptr<page::SitePage>> open_page(const Context& context, const 
                                                   const fleet::Fleet& fleet, const http::Protection& protection,
                                                   double time_scale = 1, const std::string& history_file = {});
 
-// Lets the dashboard edit the zones of `file`, if the arguments ask for it. Null: it stays read-only. `page` may be null.
-std::shared_ptr<page::ZoneEditor> open_zone_editor(page::SitePage* page, const PageArguments& arguments, const std::string& file,
-                                                   page::ZoneEditor::Reload reload);
+// Lets the dashboard edit `file` while the result lives, if the arguments ask for it. `page` may be null.
+[[nodiscard]] std::shared_ptr<void> allow_page_edits(page::SitePage* page, const PageArguments& arguments,
+                                                     const std::string& file, page::PageEditor::Ask ask);
 
 // Shows a coordinator's fleet on the dashboard, and the new site after each reload.
 class PageFollower {

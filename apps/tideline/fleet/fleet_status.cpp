@@ -361,6 +361,11 @@ void print_status(const StatusJson& status) {
   for (const StatusJson& task : status["tasks"]) versions.emplace(task.value("model", ""), task.value("model_hash", ""));
   for (const auto& [model, hash] : versions)
     if (!hash.empty()) fmt::print("model       {} is version {}\n", printable(model), printable(hash));
+  for (const StatusJson& period : status.value("accepted", StatusJson::array())) {
+    const std::string normal = period.value("normal", "");
+    const std::string name = period.contains("error") ? period.value("error", "") : period.value("name", "");
+    fmt::print("accepted    {}\n", printable(normal.empty() ? name : name + ": " + normal, kMessageBytesMax));
+  }
   print_planned_power(status.value("power", StatusJson::array()));
   print_monthly_use(status);
   print_certificates(status);

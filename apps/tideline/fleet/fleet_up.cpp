@@ -48,6 +48,7 @@
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/sinks/sink_summary.h"
 #include "site_change.h"
+#include "train/accept/accepted_periods.h"
 
 namespace tideline::app {
 namespace {
@@ -259,8 +260,9 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
             });
       },
       [&](const std::string& line) { report_news({line}, page.get()); });
-  const auto zones = open_zone_editor(page.get(), arguments.page, arguments.file, [&](const std::string& stage) {
-    return reloader->reload({.file = arguments.file, .stage = stage});
+  auto editing = allow_page_edits(page.get(), arguments.page, arguments.file, [&](const fleet::ControlRequest& request) {
+    return request.command == fleet::ControlCommand::kReload ? reloader->reload(request)
+                                                             : coordinator->answer(fleet::write_control(request));
   });
   std::list<PendingReload> reloads;
   const auto reload_file = [&](const fleet::ControlRequest& request) {
@@ -283,7 +285,6 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     }
     follower.update();
     listener->serve(kServePeriod, answer);
-    if (zones) zones->poll();
     if (take_hang_up()) (void)reload_file({.file = arguments.file});
     if (const std::optional<bool> is_accepted = reloads.empty() ? std::nullopt : reloads.front().pass_on()) {
       reloads.pop_front();
@@ -329,6 +330,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   }
   if (is_ended_by_hand()) coordinator->take_down();
   if (!owner) return {};
+  editing.reset();
   reloader.reset();
   (void)coordinator->stop();
   report_news(coordinator->take_news(), page.get());
@@ -382,7 +384,9 @@ Result<UpJson> ask(const Context& context, const UpArguments& arguments, const f
 }
 
 Status status(Context& context, const UpArguments& arguments) {
-  TIDELINE_TRY(const UpJson json, ask(context, arguments, {.command = fleet::ControlCommand::kStatus}));
+  TIDELINE_TRY(UpJson json, ask(context, arguments, {.command = fleet::ControlCommand::kStatus}));
+  if (const auto folder = site::folder_of(arguments.file))
+    json["accepted"] = UpJson::parse(accepted::periods_json(*folder).dump(-1, ' ', true, UpJson::error_handler_t::replace));
   if (context.output == Output::kJson)
     fmt::print("{}\n", json.dump());
   else

@@ -17,6 +17,7 @@
 #include "fleet_print.h"
 #include "options/model_options.h"
 #include "options/site_options.h"
+#include "train/accept/accepted_periods.h"
 
 namespace tideline::app {
 namespace {
@@ -63,8 +64,9 @@ Result<std::vector<std::string>> commit_to_running_site(const Context& context, 
   return notes;
 }
 
-Result<std::string> ask_site_status(const Context& context, const std::string& folder) {
-  const auto line = ask_local(site::path_in(folder, site::kFleetFile) + ".sock", fleet::write_control({}),
+Result<std::string> ask_site(const Context& context, const std::string& folder,
+                             fleet::ControlCommand command = fleet::ControlCommand::kStatus) {
+  const auto line = ask_local(site::path_in(folder, site::kFleetFile) + ".sock", fleet::write_control({.command = command}),
                               limits::kControlAnswerBytesMax, deadline_in(limits::kTransferTimeout), context.interrupted);
   return line ? fleet::parse_answer(*line) : line;
 }
@@ -111,14 +113,19 @@ Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, co
 }
 
 Result<std::optional<fleet::DashboardView>> running_dashboard(const Context& context, const std::string& folder) {
-  TIDELINE_TRY(const std::string reply, ask_site_status(context, folder));
+  TIDELINE_TRY(const std::string reply, ask_site(context, folder));
   const nlohmann::json dashboard = nlohmann::json::parse(reply).value("dashboard", nlohmann::json());
   if (!dashboard.is_object()) return std::optional<fleet::DashboardView>();
   return std::optional(fleet::DashboardView{dashboard.value("address", ""), dashboard.value("pinned", false)});
 }
 
+Status flush_site_readings(const Context& context, const std::string& folder) {
+  if (site::is_running(folder)) TIDELINE_CHECK_OK(ask_site(context, folder, fleet::ControlCommand::kFlush));
+  return {};
+}
+
 Status check_coordinator_version(const Context& context, const std::string& folder) {
-  const auto reply = ask_site_status(context, folder);
+  const auto reply = ask_site(context, folder);
   return !reply && reply.error().reason == ErrorReason::kOtherVersion ? reply.error() : Status();
 }
 
@@ -128,9 +135,11 @@ Result<bool> remove_site_task(const Context& context, const std::string& folder,
   TIDELINE_TRY(const auto edit, begin_site_edit(context, folder));
   TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
   TIDELINE_TRY(const bool is_removed, watch::remove_task(*edit, stored, task));
-  if (is_removed)
-    TIDELINE_CHECK_OK(commit_site_edit(context, *edit, {stored.fleet, {}, FleetPlanArguments().profile_seconds}, socket));
-  return is_removed;
+  if (!is_removed) return false;
+  TIDELINE_TRY(const watch::StoredSite changed, watch::StoredSite::open(*edit));
+  TIDELINE_CHECK_OK(accepted::apply_periods(*edit, changed.fleet));
+  TIDELINE_CHECK_OK(commit_site_edit(context, *edit, {stored.fleet, {}, FleetPlanArguments().profile_seconds}, socket));
+  return true;
 }
 
 }  // namespace tideline::app

@@ -37,6 +37,9 @@ Result<bool> remove_site_task(const Context& context, const std::string& folder,
 // Of the site that runs in the folder. Nothing: it has no dashboard. kDisconnected if none runs.
 Result<std::optional<fleet::DashboardView>> running_dashboard(const Context& context, const std::string& folder);
 
+// Has the site that runs in the folder, if any, write its latest readings.
+Status flush_site_readings(const Context& context, const std::string& folder);
+
 // An error only if the running site speaks another protocol.
 Status check_coordinator_version(const Context& context, const std::string& folder);
 

@@ -665,7 +665,7 @@ Status change_site(Context& context, WatchArguments arguments) {
   edited.notes.insert(edited.notes.end(), warnings.begin(), warnings.end());
   if (!arguments.model.empty() || !arguments.config.empty()) {
     TIDELINE_TRY(const watch::StoredSite changed, watch::StoredSite::open(*edit));
-    TIDELINE_CHECK_OK(print_site_notes(context, accepted::apply_periods(*edit, changed.fleet)));
+    TIDELINE_CHECK_OK(accepted::apply_periods(*edit, changed.fleet));
   }
   bool is_taken = false;
   if (edit->has_changes()) {
@@ -703,7 +703,7 @@ Status restore_previous(Context& context, const WatchArguments& arguments) {
   camera::remember_keys_in(site::path_in(arguments.site, site::kCameraKeysFolder));
   TIDELINE_TRY(const watch::EditedSite edited, watch::restore_previous_model(*edit, stored));
   TIDELINE_TRY(const watch::StoredSite restored, watch::StoredSite::open(*edit));
-  TIDELINE_CHECK_OK(print_site_notes(context, accepted::apply_periods(*edit, restored.fleet)));
+  TIDELINE_CHECK_OK(accepted::apply_periods(*edit, restored.fleet));
   TIDELINE_TRY(const bool is_taken, commit_change(context, arguments, *edit, stored.fleet, edited.tasks));
   TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
   return is_taken ? Status() : run_site(context, arguments, std::move(edit));
@@ -711,7 +711,7 @@ Status restore_previous(Context& context, const WatchArguments& arguments) {
 
 bool unsets_accept(const std::string& word) { return word == "accept" || word.starts_with("accept="); }
 
-// --accept and --unset accept. Unlike other changes they do not start the site, because its dashboard runs them too.
+// --accept and --unset accept. Unlike other changes they do not start the site.
 Status change_accepted_periods(const Context& context, const WatchArguments& arguments) {
   const std::string& folder = arguments.site;
   if (!folder.empty()) TIDELINE_CHECK_OK(enter_site(context, folder));
@@ -719,12 +719,21 @@ Status change_accepted_periods(const Context& context, const WatchArguments& arg
   TIDELINE_TRY(const auto edit, begin_site_edit(context, folder));
   TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
   const std::string unset = arguments.unset.empty() ? "" : arguments.unset.front();
-  TIDELINE_TRY(const accepted::Notes notes,
-               unset.empty()
-                   ? accepted::accept_period(*edit, stored.fleet, arguments.accept)
-                   : accepted::withdraw_periods(*edit, stored.fleet, unset == "accept" ? "" : unset.substr(unset.find('=') + 1)));
+  std::string note;
+  if (unset.empty()) {
+    TIDELINE_CHECK_OK(flush_site_readings(context, folder));
+    TIDELINE_TRY(const accepted::Period period, accepted::accept_period(*edit, stored.fleet, arguments.accept));
+    note = fmt::format("accepted as normal: {}; --unset accept={} undoes it",
+                       period.kept.normal.empty() ? "readings that the trained model calls normal too" : period.kept.normal,
+                       suggested_word(period.first().name()));
+  } else {
+    const std::string alarm = unset == "accept" ? "" : unset.substr(unset.find('=') + 1);
+    TIDELINE_TRY(const std::vector<accepted::Period> periods, accepted::withdraw_periods(*edit, stored.fleet, alarm));
+    note = fmt::format("{} period{} no longer accepted", periods.size(), periods.size() == 1 ? " is" : "s are");
+  }
   TIDELINE_CHECK_OK(commit_change(context, arguments, *edit, stored.fleet, {}));
-  return print_site_notes(context, notes);
+  print_note(context, printable(note, kMessageBytesMax));
+  return {};
 }
 
 // Root first hands over the files that the site is going to copy.
@@ -834,7 +843,7 @@ void add_watch_command(CLI::App& app, Context& context) {
   command
       .add_option(
           "--accept", arguments->accept,
-          "Fit the site's anomaly model again, with the latest incident of TASK[/SENSOR] as normal. Append @START for one "
+          "Make the levels of the latest incident of TASK[/SENSOR] normal to the site's anomaly model. Append @START for one "
           "alarm, or @START+ for its incident. --unset accept[=ALARM] undoes it")
       ->type_name("ALARM");
   command

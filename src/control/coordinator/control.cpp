@@ -17,7 +17,7 @@
 namespace tideline::fleet {
 namespace {
 
-constexpr std::array<std::string_view, 5> kCommandNames{"status", "submit", "remove", "down", "reload"};
+constexpr std::array<std::string_view, 6> kCommandNames{"status", "submit", "remove", "down", "reload", "flush"};
 constexpr const char* kWhere = "the request";
 constexpr std::int64_t kProtocolMax = std::numeric_limits<std::uint16_t>::max();
 

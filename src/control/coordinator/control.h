@@ -3,7 +3,7 @@
 //
 //   {"command": "submit", "task": {"name": "door", "model": "digits", "source": "cam1", "rate": "5/s", "deadline": "200ms"},
 //    "moves": 2, "evictions": 0}
-//   {"command": "remove", "name": "door"}      {"command": "status"}      {"command": "down"}
+//   {"command": "remove", "name": "door"}      {"command": "status"}      {"command": "down"}      {"command": "flush"}
 //   {"command": "reload", "file": "/srv/site/fleet.yaml"}
 //   {"command": "reload", "file": "/srv/site/fleet.yaml", "stage": ".edit-staged-Xw3r9a", "tasks": ["door"]}
 //
@@ -22,7 +22,7 @@
 
 namespace tideline::fleet {
 
-enum class ControlCommand : std::uint8_t { kStatus, kSubmit, kRemove, kDown, kReload };
+enum class ControlCommand : std::uint8_t { kStatus, kSubmit, kRemove, kDown, kReload, kFlush };
 
 struct ControlRequest {
   ControlCommand command = ControlCommand::kStatus;

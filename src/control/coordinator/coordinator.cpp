@@ -160,6 +160,7 @@ std::future<std::string> Coordinator::answer(std::string_view line) {
         take_down();
         return ready_reply(reply);
       }
+      case ControlCommand::kFlush: parts_->io.publisher().flush_readings(); return ready_reply(std::string("{}"));
       case ControlCommand::kRemove: return enqueue(make_removal(request->name, request->sensor));
       case ControlCommand::kSubmit: return enqueue(make_submission(std::move(*request)));
       case ControlCommand::kReload: break;

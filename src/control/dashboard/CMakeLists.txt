@@ -10,12 +10,12 @@ add_custom_command(OUTPUT "${page_source}" VERBATIM
                    DEPENDS ${page_paths} embed.cmake)
 tideline_library(dashboard
   SOURCES fleet_metrics.cpp guard.cpp newest_answers.cpp past.cpp patch.cpp sensor_board.cpp sensor_history.cpp sensor_record.cpp
-          site_json.cpp site_page.cpp visit_history.cpp visit_routes.cpp visit_store.cpp what_if.cpp zone_editor.cpp
-          command_routes.cpp "${page_source}"
+          site_json.cpp site_page.cpp visit_history.cpp visit_routes.cpp visit_store.cpp what_if.cpp zone_edit.cpp
+          accepted_list.cpp page_editor.cpp "${page_source}"
   DEPENDS tideline_coordinator tideline_tasks tideline_fleet tideline_http tideline_sinks tideline_cluster tideline_platform
           tideline_base
   PRIVATE tideline_site tideline_sqlite tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)
 # It changes more often than the rest.
 set_source_files_properties("${page_source}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-tideline_test(page_test SOURCES parts_test.cpp sensor_board_test.cpp site_page_test.cpp visit_history_test.cpp zone_editor_test.cpp
+tideline_test(page_test SOURCES parts_test.cpp sensor_board_test.cpp site_page_test.cpp visit_history_test.cpp zone_edit_test.cpp
               DEPENDS tideline_dashboard tideline_platform nlohmann_json::nlohmann_json)

@@ -19,6 +19,7 @@ struct Exposure {
   PublicUrl proxy = {};
   std::string path = {};                    // at the proxy, such as "/tideline"; empty: the root
   std::vector<std::string> embedders = {};  // the origins whose pages may show it in a frame
+  bool has_phone_login = false;             // the site has generated its login
 };
 // Of --dashboard-url and --dashboard-embed, which separates origins by commas. Either may be empty.
 Result<Exposure> parse_exposure(std::string_view url, std::string_view embedders = {});

@@ -36,7 +36,7 @@ inline constexpr std::size_t kFieldCurvesMax = 20'000;
 inline constexpr std::size_t kCurvePointsMax = 120;
 inline constexpr std::int64_t kCurveStepMsMax = 1'024'000;
 inline constexpr std::size_t kPastAlertsMax = 20;
-// A sensor that has been silent for this long was removed.
+// On a full board, a sensor that has been silent for this long makes room.
 inline constexpr std::chrono::days kSensorMemory{7};
 // What a crash may lose: of sensors and their alerts, and of curves, which change with every result and would wear out an SD
 // card.
@@ -51,6 +51,8 @@ inline constexpr std::size_t kEventsMax = 200;
 // What a page shows is so old at most, or older when it takes long to make: then that is a hundredth of the time.
 inline constexpr std::chrono::milliseconds kPeriod{1'000};
 inline constexpr int kPausesPerLook = 100;
+// Also then, a page hears of its site so often. It takes three times this silence for a lost connection.
+inline constexpr std::chrono::seconds kHeartbeat{2};
 // How far back, and in which steps.
 inline constexpr std::chrono::seconds kPart{10};
 inline constexpr std::size_t kPartsMax = 30;

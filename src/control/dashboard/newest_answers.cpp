@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <random>
 #include <utility>
 
 #include "net/results/result_json.h"
@@ -47,6 +48,12 @@ Json shortened_json(ModelResult result) {
 bool is_shown(const std::string& picture) { return picture.starts_with("\xff\xd8") || picture.starts_with("\x89PNG"); }
 
 }  // namespace
+
+std::uint64_t NewestAnswers::first_number() {
+  // JavaScript's integers have 53 bits.
+  std::random_device random;
+  return std::uniform_int_distribution<std::uint64_t>(0, std::uint64_t{1} << 52)(random);
+}
 
 void NewestAnswers::set_open(bool is_open) {
   if (is_open_.exchange(is_open) == is_open || is_open) return;

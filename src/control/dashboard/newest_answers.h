@@ -45,6 +45,8 @@ class NewestAnswers final : public EventWatcher {
     SteadyTime newest{};  // its answer
     Answer next, shown;
   };
+  // Browsers keep a picture by its number, so no two runs may share one.
+  static std::uint64_t first_number();
   Place* place_of(const std::string& task, const std::string& source);  // with mutex_
 
   std::atomic<bool> is_open_{false};
@@ -52,7 +54,7 @@ class NewestAnswers final : public EventWatcher {
   // Guarded by mutex_:
   std::vector<Place> places_;
   SteadyTime next_{};  // nothing is wanted before
-  std::uint64_t count_ = 0;
+  std::uint64_t count_ = first_number();
 };
 
 }  // namespace tideline::page

@@ -172,6 +172,11 @@ TEST(PageAnswers, AreLookedAtWhileAPageIsOpenAndKeptUntilOthersAreShown) {
   EXPECT_EQ(*answers.picture(number), "\xff\xd8 first");
   (void)answers.show();
   EXPECT_FALSE(answers.picture(number));
+  NewestAnswers restarted;
+  restarted.set_open(true);
+  ASSERT_TRUE(restarted.wants("yard", "cam1"));
+  restarted.see(event_of_task("yard", "\xff\xd8 other"));
+  EXPECT_NE(restarted.show().at("0").at("picture"), number);
   // Neither what a browser may take for a page, nor what is too large.
   for (const std::string& file : {std::string("<html>"), "\xff\xd8" + std::string(kPictureBytesMax, 'x')}) {
     answers.see(event_of_task("door", file));

@@ -42,24 +42,28 @@ void SensorCurve::add(std::int64_t time_ms, float value) {
 
 void SensorBoard::Sensor::update_alerts(const std::vector<answers::Alarm>& alarms) {
   const auto records = [](const Alert& alert, const answers::Alarm& alarm) {
-    return !alert.end_ms && alert.value == alarm.value && alert.start_ms == alarm.start_ms &&
+    return alert.value == alarm.value && alert.start_ms == alarm.start_ms &&
            (alert.reason ? alert.reason->field : "") == alarm.field;
   };
   for (Alert& alert : alerts) {
-    if (alert.end_ms || std::ranges::any_of(alarms, [&](const answers::Alarm& alarm) { return records(alert, alarm); })) continue;
-    alert.end_ms = time_ms;
+    // An accepted alarm stands again if the new model still alerts.
+    const bool stands = std::ranges::any_of(alarms, [&](const answers::Alarm& alarm) { return records(alert, alarm); });
+    if (stands != alert.end_ms.has_value()) continue;
+    alert.end_ms = stands ? std::nullopt : std::optional(time_ms);
     ++alert_changes;
   }
   for (const answers::Alarm& alarm : alarms) {
     const auto value = std::ranges::find_if(values, [&](const Value& each) { return each.latest.name == alarm.value; });
     if (value == values.end()) continue;
     const NamedValue& latest = value->latest;
+    const double score = alarm.score.value_or(std::numeric_limits<double>::quiet_NaN());
     const auto open = std::ranges::find_if(alerts, [&](const Alert& alert) { return records(alert, alarm); });
     if (open == alerts.end()) {
       ++alert_changes;
-      alerts.push_back({.value = alarm.value, .start_ms = alarm.start_ms, .peak = latest.value, .reason = alarm.reason});
-    } else if (value->below && open->peak < *value->below ? latest.value <= open->peak : latest.value >= open->peak) {
-      open->peak = latest.value;
+      alerts.push_back({.value = alarm.value, .start_ms = alarm.start_ms, .peak = score, .reason = alarm.reason});
+    } else if (std::isnan(open->peak) ||
+               (value->below && open->peak < *value->below ? score <= open->peak : score >= open->peak)) {
+      open->peak = score;
       if (latest.reason && latest.reason->field == alarm.field) open->reason = latest.reason;
     }
   }
@@ -155,14 +159,27 @@ void SensorBoard::see(const answers::Event& event, const std::vector<ValueSectio
   if (numbers != nullptr) sensor.update_fields(numbers->readings, sensors_.size() * numbers->readings.size() <= kFieldCurvesMax);
 }
 
+void SensorBoard::end_alerts(const std::string& task, const std::string& name, const std::vector<std::int64_t>& starts_ms) {
+  const std::lock_guard lock(mutex_);
+  for (auto& [key, sensor] : sensors_) {
+    if (std::get<0>(key) != task || std::get<2>(key) != name) continue;
+    ++sensor.alert_changes;
+    for (Alert& alert : sensor.alerts)
+      if (!alert.end_ms && std::ranges::count(starts_ms, alert.start_ms) > 0) alert.end_ms = sensor.time_ms;
+    if (std::ranges::any_of(sensor.alerts, [](const Alert& alert) { return !alert.end_ms; })) continue;
+    for (Value& value : sensor.values) value.latest.is_alert = false;
+  }
+}
+
 void SensorBoard::set_tasks(std::map<std::string, Task> tasks, SteadyTime now) {
   const std::lock_guard lock(mutex_);
+  const bool is_full = sensors_.size() >= kBoardSensorsMax;
   std::erase_if(sensors_, [&](const auto& entry) {
     const std::string& task = std::get<0>(entry.first);
     const answers::Liveness& liveness = entry.second.liveness;
     // The first results of a new task may arrive before it is listed.
     if (!tasks.contains(task)) return tasks_.contains(task) || now - liveness.last_arrival > kPart;
-    return !liveness.is_alive(now - kSensorMemory);
+    return is_full && !liveness.is_alive(now - kSensorMemory);
   });
   tasks_ = std::move(tasks);
 }

@@ -39,7 +39,9 @@ class SensorBoard {
 
   // `sections`: the model's values, for their thresholds.
   void see(const answers::Event& event, const std::vector<ValueSection>& sections, SteadyTime now);
-  // Forgets the sensors of other tasks, and those that have been silent for kSensorMemory.
+  // For alarms that were accepted as normal, which a slow sensor would show only with its next result.
+  void end_alerts(const std::string& task, const std::string& name, const std::vector<std::int64_t>& starts_ms);
+  // Forgets the sensors of other tasks, and on a full board those that have been silent for kSensorMemory.
   void set_tasks(std::map<std::string, Task> tasks, SteadyTime now);
 
   // Counts, and the first sensors that need attention, without their history. Null: there is no sensor.

@@ -94,6 +94,44 @@ TEST(SensorBoard, PlotsTheFieldOfTheLatestAlertAndStoresItsReason) {
   EXPECT_EQ(calm["reading"]["value"], 25);
 }
 
+TEST(SensorBoard, EachAlertHasThePeakOfItsOwnFieldAndEndsWhenItIsAccepted) {
+  Board board;
+  const std::vector<ValueSection> sections{{.name = "anomaly", .above = 1}};
+  const auto report = [&](double flow, double heat, std::int64_t second) {
+    const alarms::Scoring scoring{sections, 4, {{flow, {"flow", "level", 52, 40, 51}}, {heat, {"heat", "level", 150, 10, 30}}}};
+    const OutputArrays result{
+        .named = {{.name = "anomaly", .value = heat, .is_alert = true, .reason = scoring.fields[1].reason}}};
+    answers::Event event{.task = "pumps", .taken_ms = 1000 * second, .result = std::make_shared<ModelResult>(result)};
+    board.step.see(
+        event, {scoring}, [&](const answers::Event& seen) { board.see(seen, sections, at_second(second)); }, at_second(second));
+  };
+  const auto row = [&] { return board.list("", 1, at_second(3))["sensors"][0]; };
+  report(1.5, 40, 1);
+  report(1.75, 51, 2);
+  EXPECT_EQ(row()["alerts"][0]["peak"], 1.75);
+  EXPECT_EQ(row()["alerts"][1]["peak"], 51);
+  board.end_alerts("pumps", "", {1000});
+  EXPECT_EQ(row()["state"], "normal");
+  report(1.5, 40, 3);
+  EXPECT_EQ(row()["state"], "alert");
+  EXPECT_EQ(row()["alerts"].size(), 2U);
+  EXPECT_FALSE(row()["alerts"][0].contains("end_ms"));
+}
+
+TEST(SensorBoard, ADeadSensorStaysSilentUntilItIsForgotten) {
+  Board board;
+  std::size_t notices = 0;
+  alarms::AlarmStep step([&](const answers::Event& notice) { notices += notice.alarms.size(); }, "");
+  step.expect("pumps", "gateway", true, at_second(0));
+  report_level(board, "a", 1, 0);
+  for (const std::int64_t day : {1, 30, 60}) {
+    step.tick(at_second(day * 86'400));
+    board.set_tasks({{"pumps", {}}}, at_second(day * 86'400));
+    EXPECT_EQ(board.summary(at_second(day * 86'400))["silent"], 1);
+  }
+  EXPECT_EQ(notices, 3U);
+}
+
 TEST(SensorBoard, AFullBoardStillShowsANewAlert) {
   Board board;
   for (std::size_t i = 0; i <= kBoardSensorsMax; ++i) report_level(board, std::to_string(i), 1, 0);

@@ -8,13 +8,13 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
-#include "control/dashboard/command_routes.h"
 #include "control/dashboard/files.h"
 #include "control/dashboard/fleet_metrics.h"
 #include "control/dashboard/guard.h"
 #include "control/dashboard/limits.h"
 #include "control/dashboard/patch.h"
 #include "control/dashboard/visit_routes.h"
+#include "control/site/folder.h"
 #include "core/base/address.h"
 #include "core/base/error_kinds.h"
 #include "core/base/guard.h"
@@ -40,6 +40,13 @@ SharedText share(std::string text) { return std::make_shared<const std::string>(
 Response refuse(int status, std::string why) { return {.status = status, .body = text_of({{"error", std::move(why)}})}; }
 
 Response refuse(const Error& error) { return refuse(http_status_of(error), error.message); }
+
+// What a browser shows when its prompt for the login is cancelled.
+Response error_with_phone_login(int status, std::string_view message) {
+  if (status != 401) return http::plain_error(status, message);
+  return http::plain_error(status, fmt::format("{}. Reload and log in as owner; the password is in {} in the site's folder",
+                                               message, site::kPhoneLoginFile));
+}
 
 class PageWatcher final : public EventWatcher {
  public:
@@ -84,7 +91,11 @@ Result<std::unique_ptr<SitePage>> SitePage::open(const std::string& address, Sho
   for (int tried = 0;; ++tried) {
     if (!address.empty() || wanted.port == 0 || !is_of_a_node(wanted.port)) {
       auto server =
-          http::Server::open({.listen = wanted, .body_bytes_max = kQuestionBytesMax, .security = page->security_}, handler);
+          http::Server::open({.listen = wanted,
+                              .body_bytes_max = kQuestionBytesMax,
+                              .error_reply = page->exposure_.has_phone_login ? error_with_phone_login : http::plain_error,
+                              .security = page->security_},
+                             handler);
       if (server) {
         page->server_ = std::move(*server);
         return page;
@@ -116,9 +127,14 @@ void SitePage::tell(const std::vector<std::string>& events) {
   while (events_.size() > kEventsMax) events_.pop_front();
 }
 
-void SitePage::allow_edits(std::weak_ptr<ZoneEditor> editor) {
+std::shared_ptr<void> SitePage::allow_edits(std::string file, PageEditor::Ask ask, PageEditor::Accept accept) {
   const std::lock_guard lock(mutex_);
-  editor_ = std::move(editor);
+  editor_ = std::make_shared<PageEditor>(std::move(file), std::move(ask), std::move(accept));
+  return {editor_.get(), [this](PageEditor* editor) {
+            editor->stop();
+            const std::lock_guard ending(mutex_);
+            editor_ = nullptr;
+          }};
 }
 
 std::shared_ptr<void> SitePage::show(Source source) {
@@ -165,8 +181,11 @@ void SitePage::watch() {
     // A machine that has much else to do makes no page dearer.
     const Nanos begin = thread_cpu_time();
     guarded("updating the dashboard", [this] { look(); });
-    const auto pause = std::max<Nanos>(kPeriod, kPausesPerLook * (thread_cpu_time() - begin));
-    changed_.wait_for(lock, pause, [this] { return is_over_; });
+    auto pause = std::max<Nanos>(kPeriod, kPausesPerLook * (thread_cpu_time() - begin));
+    while (!changed_.wait_for(lock, std::min<Nanos>(pause, kHeartbeat), [this] { return is_over_; }) && pause > kHeartbeat) {
+      pause -= kHeartbeat;
+      guarded("updating the dashboard", [this] { send(nlohmann::json::object()); });
+    }
   }
 }
 
@@ -177,8 +196,11 @@ nlohmann::json SitePage::state_now() {
   if (auto sensors = sensors_->summary(std::chrono::steady_clock::now()); !sensors.is_null())
     state["sensors"] = std::move(sensors);
   if (!security_.open_to.empty()) state["open_to"] = to_strings(security_.open_to);
-  if (!editor_.expired()) state["editable"] = true;
-  if (view->site && takes_commands(*view->site)) state["commands"] = true;
+  if (editor_) state["editable"] = true;
+  if (view->site && site::is_site(view->site->folder)) {
+    state["commands"] = true;
+    if (const std::size_t periods = accepted_.of(view->site->folder).size(); periods > 0) state["accepted"] = periods;
+  }
   if (!history_) return state;
   const VisitHistory::Summary visits = history_->summary();
   state["visits"] = {{"revision", visits.revision}, {"lost", visits.lost}};
@@ -203,8 +225,11 @@ void SitePage::look() {
   nlohmann::json next = state_now();
   const auto patch = patch_between(state_, next);
   state_ = std::move(next);
-  if (!patch) return;
-  const SharedText event = share(fmt::format("event: change\ndata: {}\n\n", text_of(*patch)));
+  send(patch.value_or(nlohmann::json::object()));
+}
+
+void SitePage::send(const nlohmann::json& patch) {
+  const SharedText event = share(fmt::format("event: change\ndata: {}\n\n", text_of(patch)));
   for (const auto& page : pages_) (void)page->send(event);
 }
 
@@ -235,7 +260,7 @@ Response SitePage::answer_below_path(const http::Request& request) {
 
 Response SitePage::answer_known(const http::Request& request) {
   const std::string_view path = request.path == "/" ? "/index.html" : std::string_view(request.path);
-  const bool is_post = path == "/what-if" || path == "/zones" || is_command_route(path);
+  const bool is_post = path == "/what-if" || PageEditor::takes(path);
   if (request.method != (is_post ? "POST" : "GET") && (is_post || request.method != "HEAD")) {
     Response response = refuse(405, is_post ? "method not allowed: use POST" : "method not allowed: this path is read-only");
     response.headers.emplace_back("Allow", is_post ? "POST" : "GET, HEAD");
@@ -246,7 +271,7 @@ Response SitePage::answer_known(const http::Request& request) {
   if (path == "/sensors") {
     const auto find = http::find_field("application/x-www-form-urlencoded", request.query, true, "find");
     nlohmann::json list = sensors_->list(find.value_or(""), kSensorsListed, std::chrono::steady_clock::now());
-    if (const auto view = shown_view()) mark_accepted(*view->site, list["sensors"]);
+    if (const auto view = shown_view()) accepted_.add_to(list, view->site->folder);
     return {.body = text_of(list)};
   }
   if (path == "/events") return follow();
@@ -306,22 +331,20 @@ std::shared_ptr<const fleet::FleetView> SitePage::shown_view() {
 
 Response SitePage::edit(const http::Request& request, std::string_view path) {
   std::unique_lock lock(mutex_);
-  auto editor = editor_.lock();
+  const std::shared_ptr<PageEditor> editor = editor_;
   lock.unlock();
   if (!editor) return refuse(403, "this dashboard is read-only: start it with --dashboard-edit");
   // No form of another site can send this type, even through a proxy that drops `Origin`.
   if (!request.header("content-type").starts_with("application/json")) return refuse(415, "expected application/json");
-  std::future<Status> done = path == "/zones" ? editor->submit(request.body) : std::future<Status>();
-  editor.reset();  // its destructor ends the wait
-  if (done.valid()) {
-    const Status saved = done.get();
-    return saved ? Response{.body = "{}"} : refuse(saved.error());
-  }
-  const auto view = shown_view();
-  if (!view) return refuse(503, "the fleet is starting; retry shortly");
-  const auto notes = run_command(*view, path, request.body);
-  if (!notes) return refuse(notes.error());
-  return {.body = text_of({{"notes", *notes}})};
+  const Result<nlohmann::json> reply = editor->apply(path, request.body);
+  // Only /zones has 404 among its statuses.
+  if (!reply)
+    return path != "/zones" && reply.error().code == ErrorCode::kNotFound ? refuse(400, reply.error().message)
+                                                                          : refuse(reply.error());
+  if (reply->value("accepted", false))
+    for (const nlohmann::json& period : reply->at("periods"))
+      sensors_->end_alerts(period["task"], period.value("sensor", ""), period["alarms"]);
+  return {.body = text_of(*reply)};
 }
 
 Response SitePage::what_if(const std::string& question) {

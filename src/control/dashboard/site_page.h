@@ -26,14 +26,15 @@
 #include <nlohmann/json.hpp>
 
 #include "control/coordinator/fleet_view.h"
+#include "control/dashboard/accepted_list.h"
 #include "control/dashboard/guard.h"
 #include "control/dashboard/newest_answers.h"
+#include "control/dashboard/page_editor.h"
 #include "control/dashboard/past.h"
 #include "control/dashboard/sensor_history.h"
 #include "control/dashboard/site_json.h"
 #include "control/dashboard/visit_history.h"
 #include "control/dashboard/what_if.h"
-#include "control/dashboard/zone_editor.h"
 #include "core/base/result.h"
 #include "net/http/server.h"
 
@@ -61,8 +62,9 @@ class SitePage {
   void set_cluster(Cluster cluster);
   // Lines for people, as they stand in the log.
   void tell(const std::vector<std::string>& events);
-  // Zones can be edited while `editor` lives.
-  void allow_edits(std::weak_ptr<ZoneEditor> editor);
+  // The page can edit `file` until the result is destroyed, which ends an edit in progress.
+  [[nodiscard]] std::shared_ptr<void> allow_edits(std::string file, PageEditor::Ask ask, PageEditor::Accept accept);
+  void read_accepted_with(AcceptedList::Read read) { accepted_.read_with(std::move(read)); }
 
   struct Source {
     std::function<std::shared_ptr<const fleet::FleetView>()> view;  // from any thread
@@ -79,6 +81,7 @@ class SitePage {
   void watch();
   // With mutex_:
   void look();
+  void send(const nlohmann::json& patch);
   nlohmann::json state_now();
   const http::SharedText& whole();
 
@@ -99,6 +102,7 @@ class SitePage {
   const std::shared_ptr<SensorBoard> sensors_ = std::make_shared<SensorBoard>();
   std::shared_ptr<VisitHistory> history_;  // may be null; constant after open()
   std::optional<SensorHistory> sensor_history_;
+  AcceptedList accepted_;
   std::mutex mutex_;
   // Guarded by mutex_:
   std::condition_variable changed_;
@@ -106,7 +110,7 @@ class SitePage {
   std::function<std::shared_ptr<const fleet::FleetView>()> view_;  // empty: nothing is shown
   std::shared_ptr<const fleet::FleetView> last_view_;              // for scrapes during a reload
   std::shared_ptr<WhatIf> what_if_;
-  std::weak_ptr<ZoneEditor> editor_;
+  std::shared_ptr<PageEditor> editor_;  // null: the page is read-only
   Past past_;
   std::deque<PageEvent> events_;
   std::uint64_t events_told_ = 0;

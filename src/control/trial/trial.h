@@ -75,7 +75,7 @@ struct TrialResult {
   std::uint32_t on_time = 0;           // tasks
   double seconds = 0;
   std::vector<answers::SinkStatus> node_sinks = {};  // as their nodes last reported them
-  std::uint64_t undelivered = 0;  // events that the coordinator's sinks have lost or still queue
+  std::uint64_t undelivered = 0;                     // events that the coordinator's sinks have lost or still queue
 };
 
 struct TrialProgress {

@@ -328,7 +328,7 @@ class SiteEditor {
       imported_.notes.push_back(
           fmt::format("removed --{}{}{}", printable(flag), from.empty() ? "" : " from ", fmt::join(from, ", ")));
     else if (flag == "zone")
-      imported_.notes.push_back("removed the zone " + printable(value));
+      imported_.notes.push_back("removed the zone " + terminal_safe(value));
     return {};
   }
 

@@ -19,6 +19,7 @@
 #include "core/endpoints/http_address.h"
 #include "core/endpoints/sink_formats.h"
 #include "core/endpoints/zone.h"
+#include "core/endpoints/zone_name.h"
 #include "core/platform/environment.h"
 #include "core/platform/files.h"
 
@@ -231,7 +232,7 @@ Status read_filter(YamlMap& map, AnswerFilter& filter) {
       return zones.error("expected a list of the task's zones such as [drive]; their points belong in the task");
     for (const YamlNode& name : *names) {
       TIDELINE_TRY(filter.zones.emplace_back(), name.text());
-      if (!is_name(filter.zones.back())) return name.error(fmt::format("a zone's name must be {}", kNameRule));
+      if (!is_zone_name(filter.zones.back())) return name.error(fmt::format("a zone's name must be {}", kZoneNameRule));
     }
   }
   return {};

@@ -6,11 +6,12 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
 
-#include "core/base/name.h"
 #include "core/base/quantities.h"
 #include "core/base/suggest.h"
 #include "core/base/text.h"
+#include "core/endpoints/zone_name.h"
 
 namespace tideline {
 namespace {
@@ -80,6 +81,10 @@ Result<Zone> read_zone(const std::string& name, const YamlNode& node) {
   return zone;
 }
 
+std::string quoted_zone(const std::string& name) {
+  return nlohmann::json(name).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
 // "drive=0,0.5,1,0.5,1,1" as an entry of `zones:`.
 Result<std::string> zone_entry(const std::string& option) {
   const std::size_t equals = option.find('=');
@@ -93,11 +98,12 @@ Result<std::string> zone_entry(const std::string& option) {
     list.erase(comma);
   }
   const auto entry = [&](const std::string& points) {
-    return fmt::format("{{\"{}\": {}}}", name, setting.empty() ? points : fmt::format("{{points: {}{}}}", points, setting));
+    return fmt::format("{{{}: {}}}", quoted_zone(name),
+                       setting.empty() ? points : fmt::format("{{points: {}{}}}", points, setting));
   };
-  if (is_name(name) && list.starts_with("[[")) return entry(list);
+  if (is_zone_name(name) && list.starts_with("[[")) return entry(list);
   const std::vector<std::string> numbers = split(list, ',');
-  if (!is_name(name) || list.empty() || numbers.size() % 2 != 0)
+  if (!is_zone_name(name) || list.empty() || numbers.size() % 2 != 0)
     return Error{
         ErrorCode::kInvalidArgument,
         fmt::format("--zone: expected NAME=X,Y,X,Y,X,Y with coordinates from 0 to 1, such as drive=0,0.5,1,0.5,1,1; found '{}'",
@@ -116,7 +122,8 @@ Result<std::vector<Zone>> read_zones(const YamlNode& node) {
   if (entries.size() > kZonesMax) return node.error(fmt::format("at most {} zones, found {}", kZonesMax, entries.size()));
   std::vector<Zone> zones;
   for (const auto& [name, polygon] : entries) {
-    if (!is_name(name)) return polygon.error(fmt::format("a zone's name must be {}, found '{}'", kNameRule, printable(name)));
+    if (!is_zone_name(name))
+      return polygon.error(fmt::format("a zone's name must be {}, found '{}'", kZoneNameRule, printable(name)));
     if (name == kWholeFrameZone) return polygon.error("the name 'frame' stands for a task without zones: choose another");
     TIDELINE_TRY(Zone zone, read_zone(name, polygon));
     zones.push_back(std::move(zone));
@@ -148,7 +155,7 @@ std::string write_zones(const std::vector<Zone>& zones) {
     for (const auto& [x, y] : zone.points) points.push_back(fmt::format("[{}, {}]", x, y));
     std::string value = fmt::format("[{}]", fmt::join(points, ", "));
     if (zone.min_stay_ms > 0) value = fmt::format(R"({{"points": {}, "min_stay": "{}ms"}})", value, zone.min_stay_ms);
-    entries.push_back(fmt::format("\"{}\": {}", zone.name, value));
+    entries.push_back(fmt::format("{}: {}", quoted_zone(zone.name), value));
   }
   return fmt::format("{{{}}}", fmt::join(entries, ", "));
 }

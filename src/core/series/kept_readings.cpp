@@ -46,7 +46,8 @@ std::optional<KeptBatch> take_kept_batch(std::string_view& bytes, std::size_t fi
 }  // namespace
 
 std::string write_kept_readings(const KeptReadings& readings) {
-  const nlohmann::json head{{"readings", 1}, {"fields", readings.fields}, {"interval_ms", readings.interval_ms}};
+  nlohmann::json head{{"readings", 1}, {"fields", readings.fields}, {"interval_ms", readings.interval_ms}};
+  if (!readings.normal.empty()) head["normal"] = readings.normal;
   std::string bytes = head.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
   for (const KeptBatch& batch : readings.batches) append_kept_batch(batch, bytes);
   return bytes;
@@ -69,6 +70,7 @@ Result<KeptReadings> parse_kept_readings(std::string_view bytes, const std::stri
   if (!head.integer("readings", 1, 1)) return head.error("readings", "expected kept readings of version 1");
   KeptReadings readings;
   TIDELINE_TRY(readings.interval_ms, head.number("interval_ms"));
+  TIDELINE_TRY(readings.normal, head.text_or("normal", ""));
   TIDELINE_TRY(const nlohmann::json* fields, head.array("fields"));
   for (const nlohmann::json& field : *fields)
     if (field.is_string()) readings.fields.push_back(field);

@@ -29,7 +29,8 @@ struct KeptReadings {
   std::vector<std::string> fields = {};
   double interval_ms = 0;  // the usual one; 0: unknown
   std::vector<KeptBatch> batches = {};
-  bool is_whole = true;  // otherwise the file ends with a damaged batch, as after a power cut
+  bool is_whole = true;     // otherwise the file ends with a damaged batch, as after a power cut
+  std::string normal = {};  // of an accepted period: what it has made normal, for people
 };
 
 std::string write_kept_readings(const KeptReadings& readings);

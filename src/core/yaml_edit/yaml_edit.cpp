@@ -1,4 +1,5 @@
 #include "core/yaml_edit/yaml_edit.h"
+#include "core/base/name.h"
 
 #include <algorithm>
 #include <map>
@@ -88,8 +89,8 @@ std::string key_of(const YAML::Node& key) {
 }
 
 void add_entry(std::string& text, const Entry& last, bool is_flow, const std::string& key, const std::string& value) {
-  const bool is_plain = text.at(last.begin) != '"' && read_plain(key) == key;
-  const std::string entry = (is_plain ? key : '"' + key + '"') + ": " + value;
+  const bool is_plain = text.at(last.begin) != '"' && is_name(key) && read_plain(key) == key;
+  const std::string entry = (is_plain ? key : quoted_yaml(key)) + ": " + value;
   if (is_flow)
     text.insert(last.end, ", " + entry);
   else
@@ -130,7 +131,7 @@ void edit_map(std::string& text, const YAML::Node& map, const std::string& key, 
   }
   if (!value) return;
   if (previous) return add_entry(text, *previous, is_flow, key, *value);
-  text.insert(text.find('{', static_cast<std::size_t>(map.Mark().pos)) + 1, fmt::format("\"{}\": {}", key, *value));
+  text.insert(text.find('{', static_cast<std::size_t>(map.Mark().pos)) + 1, fmt::format("{}: {}", quoted_yaml(key), *value));
 }
 
 // Undefined if there is none.

@@ -114,6 +114,13 @@ struct AlarmLatch::Observation {
     return !is_listed && (value.is_alert.value_or(false) || exceeds(value.value, share));
   }
 
+  std::optional<double> score_of(const answers::Alarm& alarm) const {
+    for (const FieldScore& each : fields)
+      if (each.reason.field == alarm.field && is_relation(each.reason) == is_relation(alarm.reason)) return each.score;
+    if (alarm.field.empty() || (value.reason && value.reason->field == alarm.field)) return value.value;
+    return std::nullopt;
+  }
+
   // The value may come from a relation that its reason does not name. Only the reason for an average shows its own score.
   double score_of_reason() const {
     if (!value.reason || value.reason->check != "mean_level") return value.value;
@@ -144,6 +151,7 @@ bool AlarmLatch::end_calm_alarms(const Observation& seen) {
     // A new model may score what it has learnt as normal just below the threshold.
     const bool has_new_model = each.model != seen.model;
     each.model = seen.model;
+    each.alarm.score = seen.score_of(each.alarm);
     has_changed |= has_new_model;
     for (auto& [name, symptom] : each.symptoms)
       if (++symptom.idle > kDistanceWindows * seen.window)
@@ -182,7 +190,8 @@ bool AlarmLatch::raise(const Observation& seen, double score, const std::optiona
                   .field = field,
                   .start_ms = seen.start_ms,
                   .text = reason ? describe(*reason) : threshold_text(seen.value, seen.section),
-                  .reason = reason};
+                  .reason = reason,
+                  .score = score};
   std::rotate(found, found + 1, standing_.end());
   return true;
 }

@@ -26,8 +26,6 @@ constexpr std::chrono::seconds kTickPeriod{1}, kNoticePeriod{5};
 constexpr std::chrono::minutes kStartTime{2};
 // A node resumes its tasks one by one, and an edit replaces them.
 constexpr std::chrono::minutes kTaskMemory{10};
-// A source that is silent for so long has been retired.
-constexpr std::chrono::days kSourceMemory{7};
 // As many as a feed has windows for.
 constexpr std::size_t kSourcesMax = 100'000;
 constexpr Bytes kFileBytesMax = Bytes{256} << 20;
@@ -351,12 +349,6 @@ void AlarmStep::tick(SteadyTime now) {
     const std::lock_guard lock(task->mutex);
     for (auto& [key, source] : task->sources)
       if (now - source.published >= kNoticePeriod) check_silence(*task, source, now);
-    const auto is_retired = [&](const auto& entry) {
-      const Source& source = entry.second;
-      if (!source.missing_since.empty()) return now - source.last_incomplete > kSourceMemory;
-      return !source.unchecked.empty() && milliseconds(source.time_ms(now) - source.unchecked.back().start_ms) > kSourceMemory;
-    };
-    if (std::erase_if(task->sources, is_retired) > 0) is_changed_ = true;
   }
   if (now >= save_due_) save(now);
 }

@@ -799,24 +799,6 @@ TEST(Chat, NamesMentionNobody) {
   EXPECT_FALSE(answers::parse_answer_sink("{post: 'http://127.0.0.1/', format: chat, picture: true}"));
 }
 
-// Otherwise `--accept` takes the previous alarm for the latest.
-TEST(ReadingArchive, ANewAlarmIsWrittenWithoutWaitingForTheBatch) {
-  const TempFolder site = TempFolder::make("tideline-test").value();
-  ASSERT_TRUE(make_folders(site.path() + "/readings"));
-  ASSERT_TRUE(write_file_atomic(site.path() + "/readings/quota", "20kB\n"));
-  ReadingArchive archive(site.path(), std::chrono::hours(1));
-  const auto latest_alarm_ms = [&]() -> std::int64_t {
-    const std::vector<std::string> files = kept_files(site.path());
-    const auto kept = series::parse_kept_readings(files.empty() ? "" : read_file(files.back(), 20'000).value(), "");
-    return kept && !kept->batches.empty() ? kept->batches.back().alarm_ms : 0;
-  };
-  for (const std::int64_t start_ms : {1000, 2000}) {
-    archive.add({.task = "pumps", .taken_ms = start_ms, .alarms = {{.start_ms = start_ms}}}, {"flow"}, std::vector{1.0F});
-    for (int i = 0; i < 6000 && latest_alarm_ms() != start_ms; ++i) std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    EXPECT_EQ(latest_alarm_ms(), start_ms);
-  }
-}
-
 TEST(ReadingArchive, AFirstWindowShowsWhatStoodBeforeItsAlarm) {
   const TempFolder site = TempFolder::make("tideline-test").value();
   ASSERT_TRUE(make_folders(site.path() + "/readings"));

@@ -65,9 +65,7 @@ void ReadingArchive::add(const answers::Event& event, const std::vector<std::str
   const std::lock_guard lock(mutex_);
   if (waiting_bytes_ > kWaitingBytesMax) return;
   if (waiting_.empty() && !pool_.post([this] { flush(); }, deadline_in(flush_period_))) return;
-  // Until a new alarm is written, `--accept` would take the previous one for the latest.
   const bool is_new = alarm_ms != 0 && alarm_ms == event.taken_ms;
-  if (is_new) (void)pool_.post([this] { flush(); });
   std::vector<series::KeptBatch>& batches = waiting_[{event.task, fields}][event.sensor];
   const auto keep = [&](std::int64_t mark_ms, std::span<const float> values) {
     if (values.empty()) return;

@@ -84,6 +84,8 @@ class EventPublisher {
   void forget_task(const std::string& task);
   // See AlarmStep::forget().
   bool forget_sensor(const std::string& task, const std::optional<std::string>& sensor);
+  // Writes the readings of all results so far to the site's ReadingArchive.
+  void flush_readings();
   // The zones of these tasks from now on, whatever their EventSource says. Tracks and visits continue.
   void set_zones(std::map<std::string, std::vector<Zone>> tasks);
   // See TrackingStep::set_running().

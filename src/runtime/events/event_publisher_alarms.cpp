@@ -88,6 +88,10 @@ bool EventPublisher::forget_sensor(const std::string& task, const std::optional<
   return alarms_->forget(task, sensor);
 }
 
+void EventPublisher::flush_readings() {
+  if (archive_) archive_->flush();
+}
+
 bool EventPublisher::is_watched(const EventSource& from) const {
   // The callers of `serve` and of the library may pause as they like.
   if (from.signature.window > 0) return from.is_camera || is_site_;
@@ -101,13 +105,16 @@ void EventPublisher::route_result(answers::Event& event, const EventSource& from
   const bool is_live = is_watched(from) && (signature.window > 0 || !event.position_ms);
   if (is_live) expect(from, nullptr);
   const std::uint32_t window_results = signature.window == 0 ? 0 : 1 + (signature.window - 1) / signature.hop;
+  const std::vector<float> rows = archive_ ? new_readings(signature, request) : std::vector<float>();
   alarms_->see(event,
                {.scoring = {signature.named_values, window_results, field_scores(signature, response.outputs), signature.model},
                 .is_watched = is_live,
                 .sequence = request.frame.sequence},
-               [&](const answers::Event& seen) { route(seen, from.sinks, &from); });
-  if (const std::vector<float> rows = archive_ ? new_readings(signature, request) : std::vector<float>(); !rows.empty())
-    archive_->add(event, signature.reason_fields, rows, request.frame.follows_gap);
+               [&](const answers::Event& seen) {
+                 // First, so that whatever a person has seen can be accepted.
+                 if (!rows.empty()) archive_->add(seen, signature.reason_fields, rows, request.frame.follows_gap);
+                 route(seen, from.sinks, &from);
+               });
 }
 
 void EventPublisher::route_notice(const answers::Event& notice) {

@@ -22,6 +22,7 @@ struct Alarm {
   std::int64_t start_ms = 0;
   std::string text = {};                   // what was wrong at its start
   std::optional<AlertReason> reason = {};  // at its start, if the model gives one
+  std::optional<double> score = {};        // of its own field in the latest result, if the model shows that
 };
 inline constexpr std::array<std::string_view, 4> kAlarmKindNames{"value", "silent", "dead_field", "disk"};
 

@@ -12,6 +12,7 @@
 #include "core/base/json.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
+#include "core/endpoints/zone_name.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
 #include "core/platform/wall_time.h"
@@ -83,7 +84,7 @@ std::optional<InterruptedVisit> visit_in(const nlohmann::json& line, std::int64_
                        .id = answers::event_id_of(visit),
                        .number = static_cast<std::uint64_t>(count(line.at("number")))};
   // Names become parts of topics and addresses.
-  if (visit.labels.empty() || !is_name(visit.id) || !is_name(visit.zone) || !is_name(leave.task) ||
+  if (visit.labels.empty() || !is_name(visit.id) || !is_zone_name(visit.zone) || !is_name(leave.task) ||
       !is_cluster_name(leave.source))
     return std::nullopt;
   visit.label = visit.labels.front().name();

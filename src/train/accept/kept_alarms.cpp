@@ -18,9 +18,10 @@ namespace {
 using series::KeptBatch;
 
 // The site may be writing one file and deleting another, so what cannot be read is skipped.
-void for_each_kept_batch(const std::string& site, const Period& of, const std::function<void(const KeptBatch&)>& visit) {
-  for (const std::string& file : alarms::kept_files(site, of.task))
-    if (const Result<series::KeptReadings> kept = read_kept_file(file); kept && kept->fields == of.fields)
+void for_each_kept_batch(const std::string& site, const std::string& task, const std::vector<std::string>& fields,
+                         const std::function<void(const KeptBatch&)>& visit) {
+  for (const std::string& file : alarms::kept_files(site, task))
+    if (const Result<series::KeptReadings> kept = read_kept_file(file); kept && kept->fields == fields)
       std::ranges::for_each(kept->batches, visit);
 }
 
@@ -28,7 +29,7 @@ void for_each_kept_batch(const std::string& site, const Period& of, const std::f
 struct SensorPast {
   std::set<std::int64_t> starts = {};
   std::int64_t standing_ms = 0, latest_ms = 0;
-  std::size_t incident = 0;
+  std::size_t incident = 0, run = 0;
   double values = 0, calm_values = 0;  // since the latest start
 
   // Only starts have a time, so the readings between two of them count as evenly spaced.
@@ -41,17 +42,21 @@ struct SensorPast {
 
 }  // namespace
 
-std::string Period::name() const { return subject() + "@" + time_text(batch.alarm_ms); }
+std::string AlarmId::name() const { return subject() + "@" + time_text(start_ms); }
 
-std::vector<KeptAlarm> kept_alarms(const std::string& site, const std::string& task, const std::vector<std::string>& fields) {
+std::vector<KeptAlarm> kept_alarms(const std::string& site, const std::string& task, const std::vector<std::string>& fields,
+                                   const std::set<AlarmId>& accepted) {
   std::vector<KeptAlarm> alarms;
   std::map<std::string, SensorPast> sensors;
-  for_each_kept_batch(site, {task, fields, {}}, [&](const KeptBatch& batch) {
-    const bool has_past = sensors.contains(batch.sensor);
+  for_each_kept_batch(site, task, fields, [&](const KeptBatch& batch) {
     SensorPast& past = sensors[batch.sensor];
     if (batch.alarm_ms != 0 && past.starts.insert(batch.alarm_ms).second) {
-      if (!past.continues_until(batch.alarm_ms)) past.incident = alarms.size();
-      alarms.push_back({{task, fields, {batch.sensor, batch.alarm_ms}}, past.incident, has_past, past.standing_ms});
+      const AlarmId alarm{task, batch.sensor, batch.alarm_ms};
+      const bool follows_accepted = accepted.contains({task, batch.sensor, past.latest_ms}) && !accepted.contains(alarm);
+      const bool is_new = follows_accepted || !past.continues_until(batch.alarm_ms);
+      if (is_new) past.incident = alarms.size();
+      if (is_new || past.standing_ms == 0) past.run = alarms.size();
+      alarms.push_back({alarm, past.incident, past.run});
       past.latest_ms = batch.alarm_ms;
       past.values = 0;
     }
@@ -63,30 +68,34 @@ std::vector<KeptAlarm> kept_alarms(const std::string& site, const std::string& t
   return alarms;
 }
 
-void read_periods(const std::string& site, std::size_t window, std::vector<KeptAlarm>& alarms) {
-  const Period& first = alarms.front();
-  const auto whole = static_cast<std::ptrdiff_t>(window * first.fields.size());
-  const std::ptrdiff_t lead = whole - std::ssize(first.fields);
-  std::map<std::int64_t, std::vector<float>*> periods;
-  for (KeptAlarm& alarm : alarms) periods[alarm.batch.alarm_ms] = &alarm.batch.values;
-  std::vector<float> recent;
+std::vector<KeptBatch> read_period(const std::string& site, const std::vector<std::string>& fields, std::size_t window,
+                                   const std::set<AlarmId>& alarms) {
+  const AlarmId& first = *alarms.begin();
+  const auto lead = static_cast<std::ptrdiff_t>((window - 1) * fields.size());
+  std::vector<KeptBatch> period;
+  std::vector<float> before;  // the latest readings that are not in the period, and are normal
   std::int64_t previous_ms = 0;
-  for_each_kept_batch(site, first, [&](const KeptBatch& batch) {
-    if (batch.sensor != first.batch.sensor) return;
-    // A mild fault begins up to a window before its alarm.
-    if (periods.contains(previous_ms) && batch.alarm_ms > previous_ms) {
-      std::vector<float>& values = *periods.at(previous_ms);
-      values.erase(values.end() - std::clamp<std::ptrdiff_t>(std::ssize(values) - whole, 0, lead), values.end());
+  const auto is_wanted = [&](std::int64_t start_ms) { return alarms.contains({first.task, first.sensor, start_ms}); };
+  for_each_kept_batch(site, first.task, fields, [&](const KeptBatch& batch) {
+    if (batch.sensor != first.sensor) return;
+    const std::int64_t last_ms = std::exchange(previous_ms, batch.alarm_ms);
+    if (is_wanted(batch.alarm_ms)) {
+      if (last_ms != batch.alarm_ms || period.empty())
+        period.push_back({batch.sensor, batch.alarm_ms, std::exchange(before, {})});
+      period.back().values.insert(period.back().values.end(), batch.values.begin(), batch.values.end());
+    } else if (batch.alarm_ms == 0) {
+      before.insert(before.end(), batch.values.begin(), batch.values.end());
+      before.erase(before.begin(), before.end() - std::min(lead, std::ssize(before)));
+    } else {
+      before.clear();
+      if (!is_wanted(last_ms) || batch.alarm_ms < last_ms) return;
+      // A mild fault begins up to a window before its alarm.
+      std::vector<float>& values = period.back().values;
+      values.erase(values.end() - std::clamp<std::ptrdiff_t>(std::ssize(values) - lead - std::ssize(fields), 0, lead),
+                   values.end());
     }
-    previous_ms = batch.alarm_ms;
-    if (periods.contains(batch.alarm_ms)) {
-      std::vector<float>& values = *periods.at(batch.alarm_ms);
-      if (values.empty()) values = recent;
-      values.insert(values.end(), batch.values.begin(), batch.values.end());
-    }
-    recent.insert(recent.end(), batch.values.begin(), batch.values.end());
-    recent.erase(recent.begin(), recent.end() - std::min(lead, std::ssize(recent)));
   });
+  return period;
 }
 
 }  // namespace tideline::accepted

@@ -1,40 +1,40 @@
-// The alarms among a site's kept readings, their incidents and their periods (docs/reference/alarms.md#accepted-periods).
+// The alarms among a site's kept readings, their incidents and their periods (docs/guides/sensors.md#accept-a-false-alarm).
 // Stateless.
 #pragma once
 
+#include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "core/base/result.h"
 #include "core/series/kept_readings.h"
 
 namespace tideline::accepted {
 
-// The readings of one alarm.
-struct Period {
-  std::string task;
-  std::vector<std::string> fields;
-  series::KeptBatch batch;
+struct AlarmId {
+  std::string task, sensor;
+  std::int64_t start_ms = 0;
 
-  std::string subject() const { return batch.sensor.empty() ? task : task + "/" + batch.sensor; }
+  std::string subject() const { return sensor.empty() ? task : task + "/" + sensor; }
   std::string name() const;
-  std::string file() const { return series::accepted_file(task, batch.sensor, batch.alarm_ms); }
-  // The start may be shortened, as to its day.
+  // The start may be left out, or shortened, as to its day.
   bool is_named(const std::string& word) const {
     return word == subject() || (word.size() > subject().size() && name().starts_with(word));
   }
+  auto operator<=>(const AlarmId&) const = default;
 };
 
-struct KeptAlarm : Period {
-  std::size_t incident = 0;    // equal for the alarms of one
-  bool has_start = false;      // the quota has left the readings before it
-  std::int64_t during_ms = 0;  // the alarm that stood when it began; 0: none
+struct KeptAlarm : AlarmId {
+  // Positions in the list: the first alarm of its incident, and the first since its sensor was last without any.
+  std::size_t incident = 0, run = 0;
 };
 
-// The oldest first, without their readings.
-std::vector<KeptAlarm> kept_alarms(const std::string& site, const std::string& task, const std::vector<std::string>& fields);
-// Each gets the window that raised it, and no readings of a newer alarm or of the window that raised that one. REQUIRES: at least
-// one, all of the same sensor.
-void read_periods(const std::string& site, std::size_t window, std::vector<KeptAlarm>& alarms);
+// The oldest first. A new incident begins after the `accepted` ones.
+std::vector<KeptAlarm> kept_alarms(const std::string& site, const std::string& task, const std::vector<std::string>& fields,
+                                   const std::set<AlarmId>& accepted);
+// The readings of these alarms, each with the window that raised it. Those of another alarm, and of the window that raised that
+// one, are left out. REQUIRES: at least one, all of the same sensor.
+std::vector<series::KeptBatch> read_period(const std::string& site, const std::vector<std::string>& fields, std::size_t window,
+                                           const std::set<AlarmId>& alarms);
 
 }  // namespace tideline::accepted

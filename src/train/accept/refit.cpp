@@ -8,8 +8,6 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
-#include "train/anomaly/anomaly_model.h"
-#include "train/anomaly/anomaly_page.h"
 #include "train/anomaly/input_name.h"
 
 namespace tideline::accepted {
@@ -33,6 +31,10 @@ Result<Refit> Refit::open(const std::string& file, const std::string& config) {
   TIDELINE_TRY(const YamlNode root, parse_yaml(text, config));
   TIDELINE_TRY(YamlMap map, root.map());
   TIDELINE_TRY(refit.input, read_signal_section(map.required("input")));
+  if (const auto values = map.optional("values").list(); values && !values->empty())
+    if (auto score = values->front().map())
+      if (const auto above = score->optional("above").number(); above && *above > 0)
+        refit.threshold = std::min(refit.threshold, *above);
   const std::size_t fields = refit.training.fields.size();
   const auto has_window = [&](const series::KeptBatch& batch) { return batch.values.size() >= fields * refit.input.length; };
   if (!refit.training.is_whole || fields != refit.input.field_names.size() || refit.input.length < 4 ||
@@ -42,22 +44,23 @@ Result<Refit> Refit::open(const std::string& file, const std::string& config) {
   return refit;
 }
 
-Result<FittedModel> Refit::fit_with(const std::vector<series::KeptBatch>& periods) const {
-  train::FieldColumns normal{.columns = std::vector<train::Column>(training.fields.size()), .interval_ms = training.interval_ms};
-  std::map<std::pair<std::string, std::int64_t>, std::size_t> sensors;
-  for (const auto* batches : {&training.batches, &periods})
-    for (const series::KeptBatch& batch : *batches) {
+Result<Refit::Fitted> Refit::fit_with(const Periods& periods) const {
+  const train::FieldColumns empty{.columns = std::vector<train::Column>(training.fields.size()),
+                                  .interval_ms = training.interval_ms};
+  train::FieldColumns recording = empty;
+  std::map<std::string, std::size_t> sensors;
+  for (const series::KeptBatch& batch : training.batches)
+    recording.append(batch.values, sensors.try_emplace(batch.sensor, sensors.size()).first->second, false);
+  std::vector accepted(periods.size(), empty);
+  for (std::size_t i = 0; i < periods.size(); ++i)
+    for (const series::KeptBatch& batch : periods[i]) {
       if (std::ranges::any_of(batch.values, [](float value) { return std::abs(value) > train::kMagnitudeMax; }))
         return Error{ErrorCode::kInvalidArgument, "a reading is too large to be normal"};
-      normal.append(batch.values, sensors.try_emplace({batch.sensor, batch.alarm_ms}, sensors.size()).first->second, false);
+      accepted[i].append(batch.values, 0, !accepted[i].stretches.empty());
     }
-  const train::AnomalyModel model = train::fit_anomaly_model(normal, input.length);
-  FittedModel fitted{train::with_input_name(train::anomaly_onnx(model, input.mean, input.std), input.tensor)};
-  for (std::size_t field = 0; field < training.fields.size(); ++field) {
-    const train::FieldSummary summary = train::summarise_field(model, field);
-    fitted.ranges.emplace_back(summary.low, summary.high);
-  }
-  return fitted;
+  train::AnomalyModel model = train::fit_anomaly_model(recording, input.length);
+  std::vector<train::AcceptedChange> changes = train::accept_levels(model, recording, accepted, threshold);
+  return Fitted{train::with_input_name(train::anomaly_onnx(model, input.mean, input.std), input.tensor), std::move(changes)};
 }
 
 }  // namespace tideline::accepted

@@ -72,7 +72,7 @@ class AnomalyFit {
     const Coverage coverage = coverage_of(signal, stretches_);
     const double unseen = std::min(kDeviations * coverage.std * std::pow(kEnoughSamples / coverage.samples, 2),
                                    reach * (coverage.repeats ? 1 + kSamplesInCycle / coverage.samples : kWideningMax));
-    const bool is_plain = check.weights.empty() && !check.is_mode();
+    const bool is_plain = check.weights.empty() && !check.is_mode;
     const double noise = (is_plain ? noises_[check.field] : noise_of(signal, stretches_)).mean;
     margin *= std::min(kFieldsMarginMax, std::pow(static_cast<double>(columns_.size()), 0.25));
     const double least = is_constant(check.field) ? 1 : std::max(kRadiusMin, noises_[check.field].step / 2.0);
@@ -96,8 +96,8 @@ class AnomalyFit {
     const std::optional<Modes> modes = modes_of(columns_[field], stretches_, noises_[field]);
     if (!modes) return;
     const auto middle = static_cast<float>((modes->low + modes->high) / 2);
-    add_level({.field = field, .mode = static_cast<float>(modes->low), .to = middle}, kFittedMargin);
-    add_level({.field = field, .mode = static_cast<float>(modes->high), .from = middle}, kFittedMargin);
+    add_level({.field = field, .mode = static_cast<float>(modes->low), .to = middle, .is_mode = true}, kFittedMargin);
+    add_level({.field = field, .mode = static_cast<float>(modes->high), .from = middle, .is_mode = true}, kFittedMargin);
   }
 
   // A row of the precision matrix, divided by its diagonal element, gives the residual of the least-squares regression.

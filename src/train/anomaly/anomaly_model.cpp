@@ -36,14 +36,19 @@ std::vector<Column> standardised(const AnomalyModel& model, std::vector<Column> 
   return columns;
 }
 
-Column signal_of(const LevelCheck& check, const std::vector<Column>& columns) {
+Column source_of(const LevelCheck& check, const std::vector<Column>& columns) {
   Column signal = columns[check.field];
-  if (check.is_mode())
-    for (float& value : signal) value = value > check.from && value <= check.to ? value - check.mode : 0;
   for (std::size_t other = 0; other < check.weights.size(); ++other) {
     const float weight = other == check.field ? 0 : check.weights[other];
     std::ranges::transform(signal, columns[other], signal.begin(), [weight](float sum, float x) { return sum + weight * x; });
   }
+  return signal;
+}
+
+Column signal_of(const LevelCheck& check, const std::vector<Column>& columns) {
+  Column signal = source_of(check, columns);
+  if (check.has_region())
+    for (float& value : signal) value = value > check.from && value <= check.to ? value - check.mode : 0;
   return signal;
 }
 
@@ -55,8 +60,8 @@ Column anomaly_scores(const AnomalyModel& model, const FieldColumns& readings) {
   for (const LevelCheck& check : model.levels) {
     const Column signal = signal_of(check, columns);
     for_each_window_mean(signal, stretches, model.window, model.span(), [&](std::size_t at, double mean) {
-      raise(at, std::max<double>(std::abs(mean - check.centre) / check.radius,
-                                 std::abs(signal[at] - check.centre) / check.single_radius));
+      raise(at, std::max<double>(std::abs(check.accepted.excess(mean - check.centre)) / check.radius,
+                                 std::abs(check.single_accepted.excess(signal[at] - check.centre)) / check.single_radius));
     });
   }
   for (const VariationCheck& check : model.variations) {

@@ -2,8 +2,10 @@
 // the largest of their scores, and exceeds 1 outside a range. Checks work on standardised readings. Values and pure functions.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <limits>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -34,18 +36,30 @@ struct FieldColumns {
   void append(std::span<const float> rows, std::size_t sensor, bool continues);
 };
 
+struct Interval {
+  float low = 0, high = 0;
+
+  // Signed; 0 inside.
+  double excess(double value) const { return value - std::clamp<double>(value, low, high); }
+  bool operator==(const Interval&) const = default;
+};
+
 // Of a signal that is a field, the part of it that the other fields do not explain, or its distance from one of its modes.
 struct LevelCheck {
   std::size_t field = 0;
   std::vector<float> weights = {};  // of a relation: the signal is this sum of all fields
-  // Of a mode: the signal is `field - mode` while the field is in (from, to], and otherwise 0.
+  // Of a mode or an accepted level: the signal is its distance from `mode` while it is in (from, to], and otherwise 0.
   float mode = 0, from = -kNoLimit, to = kNoLimit;
   float centre = 0;
   float radius = 0;         // for the signal's mean over the model's span
   float single_radius = 0;  // for its last value
   bool is_slow = false;     // the recording has few independent samples of this signal, so its range is uncertain
+  bool is_mode = false;
+  // Only accepted periods set these. The radii count from the ends of the first two, which are relative to `centre`.
+  Interval accepted = {}, single_accepted = {};
+  std::optional<Interval> readings = {};  // the range that a reason names, if it is not the recorded one
 
-  bool is_mode() const { return from != -kNoLimit || to != kNoLimit; }
+  bool has_region() const { return from != -kNoLimit || to != kNoLimit; }
 };
 
 // Of the window's mean change between readings.
@@ -80,7 +94,8 @@ AnomalyModel fit_anomaly_model(const FieldColumns& normal, std::size_t window);
 
 // As the input steps do with `mean` and `std` of model.yaml.
 std::vector<Column> standardised(const AnomalyModel& model, std::vector<Column> columns);
-// REQUIRES: standardised columns.
+// The field, or the residual of its relation. REQUIRES: standardised columns, also for the next.
+Column source_of(const LevelCheck& check, const std::vector<Column>& columns);
 Column signal_of(const LevelCheck& check, const std::vector<Column>& columns);
 // For each reading, the score of the window that it ends; NaN if it ends none.
 Column anomaly_scores(const AnomalyModel& model, const FieldColumns& readings);

@@ -24,7 +24,8 @@ constexpr float kOutsideMin = 2e-3F;
 struct Explanation {
   ReasonCheck check;
   std::size_t field;
-  float low, high;  // standardised, and relative to the expected value unless they are two modes
+  float low, high;                        // standardised, and relative to the expected value unless its check is absolute
+  std::optional<Interval> readings = {};  // as in LevelCheck
 
   bool is_relation() const { return check == ReasonCheck::kRelation || check == ReasonCheck::kMeanRelation; }
   bool is_of_level() const { return !is_relation() && check != ReasonCheck::kVariation && check != ReasonCheck::kStuck; }
@@ -159,16 +160,35 @@ class AnomalyGraph {
     return static_cast<float>((value - model_.mean[field]) / model_.std[field]);
   }
 
-  Explanation explain(const LevelCheck& check, float radius, bool is_mean) const {
-    if (!check.weights.empty())
-      return {is_mean ? ReasonCheck::kMeanRelation : ReasonCheck::kRelation, check.field, -radius, radius};
+  static bool is_absolute(const LevelCheck& check) { return check.weights.empty() && check.has_region(); }
+
+  Explanation explain(const LevelCheck& check, float radius, Interval accepted, bool is_mean) const {
+    const float origin = is_absolute(check) ? check.mode : 0;
+    const float low = origin + accepted.low - radius, high = origin + accepted.high + radius;
+    if (!check.weights.empty()) return {is_mean ? ReasonCheck::kMeanRelation : ReasonCheck::kRelation, check.field, low, high};
     Column modes;
     for (const LevelCheck& other : model_.levels)
-      if (other.field == check.field && other.is_mode()) modes.push_back(other.mode);
-    if (check.is_mode()) return {is_mean ? ReasonCheck::kMeanMode : ReasonCheck::kMode, check.field, modes.front(), modes.back()};
+      if (other.field == check.field && other.is_mode) modes.push_back(other.mode);
+    if (check.is_mode)
+      return {is_mean ? ReasonCheck::kMeanMode : ReasonCheck::kMode, check.field, modes.front(), modes.back(), check.readings};
     // A single reading that fails this check is outside the recorded range.
-    if (!is_mean) return {ReasonCheck::kLevel, check.field, -radius, radius};
-    return {modes.empty() ? ReasonCheck::kMeanLevel : ReasonCheck::kDuty, check.field, -radius, radius};
+    if (!is_mean) return {ReasonCheck::kLevel, check.field, low, high, check.readings};
+    const bool is_duty = !modes.empty() && &check == &model_.levels[check.field];
+    return {is_duty ? ReasonCheck::kDuty : ReasonCheck::kMeanLevel, check.field, low, high, check.readings};
+  }
+
+  Interval normal_readings(const Explanation& one) const {
+    const Moments& recorded = model_.recorded[one.field];
+    return one.readings.value_or(Interval{standardise(one.field, recorded.min), standardise(one.field, recorded.max)});
+  }
+
+  // Interval::excess() for each level check.
+  std::string excess(const std::string& distances, Interval LevelCheck::*accepted) {
+    const std::vector<LevelCheck>& checks = model_.levels;
+    if (std::ranges::count(checks, Interval(), accepted) == std::ssize(checks)) return distances;
+    const std::string lows = each(checks, [&](const LevelCheck& check) { return (check.*accepted).low; });
+    const std::string highs = each(checks, [&](const LevelCheck& check) { return (check.*accepted).high; });
+    return op("Sub", {distances, op("Min", {op("Max", {distances, lows}), highs})});
   }
 
   // For each level check, its field or the residual of its relation.
@@ -188,11 +208,13 @@ class AnomalyGraph {
   void add_levels() {
     const std::vector<LevelCheck>& checks = model_.levels;
     const std::string own = fields(input_, checks);
-    const std::string in_mode = op(
-        "And", {op("Greater", {own, each(checks, &LevelCheck::from)}), op("LessOrEqual", {own, each(checks, &LevelCheck::to)})});
+    const auto is_split_relation = [](const LevelCheck& check) { return !check.weights.empty() && check.has_region(); };
+    const std::string split = std::ranges::any_of(checks, is_split_relation) ? level_sources() : own;
+    const std::string in_mode = op("And", {op("Greater", {split, each(checks, &LevelCheck::from)}),
+                                           op("LessOrEqual", {split, each(checks, &LevelCheck::to)})});
     const std::string counted = as_number(in_mode), own_in_mode = op("Mul", {own, counted});
     const std::string signals = op("Mul", {op("Sub", {level_sources(), each(checks, &LevelCheck::mode)}), counted});
-    const auto add = [&](std::size_t span, float LevelCheck::*radius) {
+    const auto add = [&](std::size_t span, float LevelCheck::*radius, Interval LevelCheck::*accepted) {
       const auto mean = [&](const std::string& tensor) {
         return reduce("ReduceMean", rows(tensor, window_ - static_cast<std::int64_t>(span), window_));
       };
@@ -200,13 +222,13 @@ class AnomalyGraph {
       // A mode is explained by its own readings, since their mean with those of the other mode is a value that never occurs.
       const std::string shares = op("Max", {mean(counted), floats({1 / static_cast<float>(span)}, {})});
       const std::string values = op("Div", {mean(own_in_mode), shares});
-      const std::string is_relative = each(checks, [](const LevelCheck& check) { return check.is_mode() ? 0.0F : 1.0F; });
-      add_checks(op("Div", {op("Abs", {distances}), each(checks, radius)}), values,
+      const std::string is_relative = each(checks, [](const LevelCheck& check) { return is_absolute(check) ? 0.0F : 1.0F; });
+      add_checks(op("Div", {op("Abs", {excess(distances, accepted)}), each(checks, radius)}), values,
                  op("Mul", {op("Sub", {values, distances}), is_relative}));
-      for (const LevelCheck& check : checks) explanations_.push_back(explain(check, check.*radius, span > 1));
+      for (const LevelCheck& check : checks) explanations_.push_back(explain(check, check.*radius, check.*accepted, span > 1));
     };
-    add(model_.span(), &LevelCheck::radius);
-    add(1, &LevelCheck::single_radius);
+    add(model_.span(), &LevelCheck::radius, &LevelCheck::accepted);
+    add(1, &LevelCheck::single_radius, &LevelCheck::single_accepted);
   }
 
   void add_variations(const std::string& changes) {
@@ -277,8 +299,8 @@ class AnomalyGraph {
     const std::string value = chosen(values_), expected = chosen(expected_);
     const std::string reading =
         op("GatherElements", {last_row(input_), op("Cast", {field}, {{"to", onnx::TensorProto::INT64}})}, {{"axis", 1}});
-    const std::string min = fact([&](const Explanation& one) { return standardise(one.field, model_.recorded[one.field].min); });
-    const std::string max = fact([&](const Explanation& one) { return standardise(one.field, model_.recorded[one.field].max); });
+    const std::string min = fact([&](const Explanation& one) { return normal_readings(one).low; });
+    const std::string max = fact([&](const Explanation& one) { return normal_readings(one).high; });
     // A level is explained by the last reading and the recorded range if that reading and the checked value are outside it.
     const std::string beyond =
         op("Max", {op("Sub", {op("Min", {reading, value}), max}), op("Sub", {min, op("Max", {reading, value})})});

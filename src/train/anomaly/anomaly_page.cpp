@@ -51,7 +51,7 @@ FieldSummary summarise_field(const AnomalyModel& model, std::size_t field) {
       summary.checks.emplace_back(name);
   };
   const auto any = [](const auto&) { return true; };
-  add_if("modes", model.levels, [](const LevelCheck& check) { return check.is_mode(); });
+  add_if("modes", model.levels, [](const LevelCheck& check) { return check.is_mode; });
   add_if("relation", model.levels, [](const LevelCheck& check) { return !check.weights.empty(); });
   add_if("variation", model.variations, any);
   add_if("stuck", model.stucks, any);

@@ -80,10 +80,12 @@ void announce_tasks(const FleetView& before, const FleetView& now, NewsQueue& ne
       by_state[state_text(task)].push_back(task.task.name);
     if (entry != known.end()) known.erase(entry);
   }
+  for (const auto& [name, task] : known) {
+    // The task of a second model follows its camera.
+    const std::string& camera = task->task.frames.kind == FrameOrigin::Kind::kCrops ? task->task.frames.text : name;
+    by_state[now.site && std::ranges::count(now.site->paused, camera) > 0 ? "paused" : "removed"].push_back(name);
+  }
   for (const auto& [state, names] : by_state) news.add(fmt::format("{}: {}", names_text(names), state));
-  std::vector<std::string> removed;
-  for (const auto& [name, task] : known) removed.push_back(name);
-  if (!removed.empty()) news.add(names_text(removed) + ": removed");
 }
 
 // At the start, only what does not work is news, so the first view is compared with this one.

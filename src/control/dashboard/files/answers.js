@@ -1,7 +1,7 @@
 // The newest answers: pictures as cameras made them, with boxes and names drawn over them.
 import { adviceFor } from './advice.js';
 import { runCommand } from './commands.js';
-import { byId, clock, duration, el, keep, plain, say, set, svg } from './dom.js';
+import { byId, clock, duration, el, keep, outcome, plain, say, set, svg } from './dom.js';
 import { stateName } from './state.js';
 import { editZones } from './zones.js';
 
@@ -97,11 +97,11 @@ function mark(marks, answer, zones) {
   marks.replaceChildren(...drawn);
 }
 
-/** @param {string} task @param {boolean} paused @returns {Element} */
-function pauseButton(task, paused) {
+/** @param {string} task @param {boolean} paused @param {Element} status @returns {Element} */
+function pauseButton(task, paused, status) {
   const action = paused ? 'Pause' : 'Resume';
   const button = el('button', { type: 'button', class: 'pause', 'aria-label': `${action} ${task}` }, action);
-  button.addEventListener('click', () => void runCommand('pause', { task, paused }, byId('pause-status'), () => ''));
+  button.addEventListener('click', () => void runCommand('pause', { task, paused }, status));
   return button;
 }
 
@@ -115,14 +115,16 @@ function make({ name }, key) {
     const image = /** @type {HTMLImageElement} */ (frame.firstElementChild);
     if (answer?.answer.picture) editZones(name, task?.zones ?? {}, image, answer.answer.picture);
   });
-  const buttons = [edit, pauseButton(name, true)];
-  const caption = el('figcaption', {}, ...buttons, el('strong', {}, name), el('span'), el('ul'), el('p', { class: 'advice' }));
+  const status = outcome();
+  const buttons = [edit, pauseButton(name, true, status)];
+  const caption = el('figcaption', {}, ...buttons, el('strong', {}, name), el('span'), status, el('ul'), el('p', { class: 'advice' }));
   return el('figure', { class: 'camera' }, frame, caption);
 }
 
 /** @param {string} name @returns {Element} */
 function makePaused(name) {
-  const caption = el('figcaption', {}, pauseButton(name, false), el('strong', {}, name));
+  const status = outcome();
+  const caption = el('figcaption', {}, pauseButton(name, false, status), el('strong', {}, name), status);
   return el('figure', { class: 'camera' }, el('div', { class: 'picture' }, el('p', { class: 'trouble' })), caption);
 }
 
@@ -205,10 +207,10 @@ export function showAnswers(site) {
   byId('no-answers').hidden = shown.length > 0;
   byId('answers-section').hidden = shown.length === 0 && Boolean(site.sensors);
   keep(byId('answers'), shown, (tile, key) => (typeof tile === 'string' ? makePaused(tile) : make(tile, key)), (figure, tile) => {
-    const canPause = site.editable && site.commands && (typeof tile === 'string' || tile.task.camera);
+    const canPause = site.editable && (typeof tile === 'string' || tile.task.camera);
     set(/** @type {Element} */ (figure.querySelector('.pause')), { hidden: !canPause });
     if (typeof tile === 'string') {
-      const hint = canPause ? '' : `\nTo resume it: tideline watch ${tile} --site DIR --unset pause`;
+      const hint = canPause || !site.commands ? '' : `\nTo resume it: tideline watch ${tile} --site DIR --unset pause`;
       return say(/** @type {Element} */ (figure.querySelector('.trouble')), `paused${hint}`);
     }
     const { task, answer } = tile;

@@ -1,23 +1,18 @@
-// Has the site run one of its commands, and shows the outcome.
+// Has the site apply an edit, and shows the outcome beside its button.
 import { endpoint, plain, say } from './dom.js';
 
-// Commands run in the order of the presses, so that a later one is not undone by an earlier one.
+// Edits are sent in the order of the presses, so that a later one is not undone by an earlier one.
+/** @type {Promise<unknown>} */
 let last = Promise.resolve();
-/** @type {Map<Element, {pending: number, texts: string[]}>} the commands that share a status line, until all have ended */
-const rounds = new Map();
 
 /**
  * @param {string} path @param {object} request @param {Element} status
- * @param {(notes: string[]) => string} success the text for the command's notes
- * @returns {Promise<void>}
+ * @param {(reply: any) => string} [success] the sentence for the site's reply
+ * @returns {Promise<boolean>} whether the edit is in effect
  */
-export async function runCommand(path, request, status, success) {
-  const round = rounds.get(status) ?? { pending: 0, texts: [] };
-  rounds.set(status, round);
-  const show = () => say(status, [...round.texts, round.pending > 0 ? 'Waiting for the site.' : ''].join(' ').trim());
-  round.pending += 1;
-  show();
-  last = last.then(async () => {
+export function runCommand(path, request, status, success = () => '') {
+  say(status, 'Waiting for the site.');
+  const done = last.then(async () => {
     try {
       const response = await fetch(endpoint(path), {
         method: 'POST',
@@ -25,13 +20,13 @@ export async function runCommand(path, request, status, success) {
         body: JSON.stringify(request),
       });
       const reply = await response.json();
-      round.texts.push(response.ok ? success(reply.notes) : `Not changed: ${plain(reply.error)}`);
+      say(status, response.ok ? success(reply) : `Not changed: ${plain(reply.error)}`);
+      return response.ok;
     } catch {
-      round.texts.push('The site did not confirm the change. Try again.');
+      say(status, 'The site did not confirm the change. Try again.');
+      return false;
     }
-    round.pending -= 1;
-    if (round.pending === 0) rounds.delete(status);
-    show();
   });
-  await last;
+  last = done;
+  return done;
 }

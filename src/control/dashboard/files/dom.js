@@ -92,6 +92,11 @@ export function keep(parent, items, make, update) {
   for (const gone of known.values()) gone.remove();
 }
 
+/** For the outcome of the button beside it. @returns {HTMLElement} */
+export function outcome() {
+  return el('p', { class: 'outcome', role: 'status' });
+}
+
 /** @param {number} value three digits of it @returns {string} */
 export function digits(value) {
   if (!value) return '0';

@@ -1,10 +1,11 @@
 // A row for each sensor, with its curves, thresholds and past alerts. The server puts those that need attention first.
 import { runCommand } from './commands.js';
-import { byId, el, endpoint, keep, many, moment, say, set, stay, svg } from './dom.js';
+import { byId, el, endpoint, keep, many, moment, outcome, say, set, stay, svg } from './dom.js';
 
 /**
  * @typedef {import('./state.js').Sensor} Sensor
  * @typedef {import('./state.js').SensorValue} SensorValue
+ * @typedef {import('./state.js').AcceptedPeriod} AcceptedPeriod
  * @typedef {NonNullable<Sensor['alerts']>[number]} PastAlert
  */
 
@@ -17,9 +18,10 @@ let requests = 0;
 let nextLoad = 0;
 let showsAll = false;
 let isEditable = false;
-let takesCommands = false;
+/** Rows whose button was pressed stay listed, wherever they sort. @type {Set<string>} */
+const edited = new Set();
 
-/** @param {Sensor} sensor @returns {string} */
+/** @param {{task: string, sensor?: string}} sensor @returns {string} */
 export function sensorName(sensor) {
   return sensor.sensor ? `${sensor.sensor} (${sensor.task})` : sensor.task;
 }
@@ -123,44 +125,68 @@ function update(row, sensor) {
     ...sensor.values.map(valueLine),
     ...(sensor.reading ? [readingLine(sensor.reading)] : []),
   );
-  set(forget, { hidden: !(isEditable && takesCommands && sensor.silent && sensor.sensor) });
-  /** @type {HTMLElement} */ (forget).onclick = () => void forgetSensor(sensor);
+  set(forget, { hidden: !(isEditable && sensor.silent && sensor.sensor) });
+  /** @type {HTMLElement} */ (forget.children[0]).onclick = () => void forgetSensor(sensor, forget.children[1]);
   const alerts = [...(sensor.alerts ?? [])].reverse();
   set(history, { hidden: alerts.length === 0 });
   say(history.children[0], many(alerts.length, 'recent alert'));
   keep(
     history.children[1],
     alerts.map((each) => /** @type {[string, PastAlert]} */ ([`${each.value} ${each.start_ms} ${each.reason?.field}`, each])),
-    () => el('li', {}, el('span'), el('small'), el('button', { type: 'button' })),
+    () => el('li', {}, el('span'), el('small'), el('button', { type: 'button' }), outcome()),
     (item, alert) => updateAlert(item, sensor, alert),
   );
 }
 
 /** @param {Element} item @param {Sensor} sensor @param {PastAlert} alert */
 function updateAlert(item, sensor, { value, start_ms, end_ms, peak, reason, accepted }) {
-  const [text, why, button] = /** @type {HTMLElement[]} */ ([...item.children]);
+  const [text, why, button, status] = /** @type {HTMLElement[]} */ ([...item.children]);
   const length = end_ms === undefined ? 'ongoing' : stay(end_ms - start_ms);
-  say(text, `${moment(start_ms)}, ${length}: ${value} reached ${amount(peak)}${accepted ? '; accepted as normal' : ''}`);
+  const worst = peak === undefined ? '' : `: ${value} reached ${amount(peak)}`;
+  // An alarm that has outlasted its acceptance has new levels to accept.
+  const isSettled = accepted && end_ms !== undefined;
+  say(text, `${moment(start_ms)}, ${length}${worst}${isSettled ? '; accepted as normal' : ''}`);
   say(why, reason?.text ?? '');
-  say(button, accepted ? 'Undo' : 'This was normal');
+  say(button, isSettled ? 'Undo' : 'This was normal');
   button.hidden = !isEditable || accepted === undefined;
-  button.onclick = () => void accept(sensor, start_ms, !accepted);
+  button.onclick = () => void accept(sensor, start_ms, !isSettled, status);
 }
 
-/** @param {Sensor} row @param {number} start_ms @param {boolean} accepted */
-async function accept({ task, sensor }, start_ms, accepted) {
-  const warning = 'This accepts all alarms of the incident. Such readings will no longer raise an alarm, for any sensor of this model.';
-  if (accepted && !confirm(warning)) return;
-  await runCommand('accept', { task, sensor, start_ms, accepted, incident: true }, byId('accept-status'), (notes) =>
-    ['The new model is running.', ...notes].join('\n'),
+/** They belong to the model, so they are listed also when their sensor or alert is not. @param {AcceptedPeriod[]} periods */
+function showAccepted(periods) {
+  const [summary, list] = byId('accepted').children;
+  byId('accepted').hidden = periods.length === 0;
+  say(summary, `${many(periods.length, 'incident')} accepted as normal`);
+  keep(
+    list,
+    periods.map((period) => /** @type {[string, AcceptedPeriod]} */ ([period.name ?? period.error, period])),
+    () => el('li', {}, el('span'), el('button', { type: 'button' }, 'Undo'), outcome()),
+    (item, period) => {
+      const [text, button, status] = /** @type {HTMLElement[]} */ ([...item.children]);
+      say(text, period.error ?? `${sensorName(period)}, ${moment(period.start_ms)}${period.normal ? `: ${period.normal}` : ''}`);
+      button.hidden = !isEditable || period.error !== undefined;
+      button.onclick = () => void accept(period, period.start_ms, false, status);
+    },
+  );
+}
+
+/** @param {{task: string, sensor?: string}} row @param {number} start_ms @param {boolean} accepted @param {Element} status */
+async function accept({ task, sensor }, start_ms, accepted, status) {
+  if (accepted && !confirm('The levels of this whole incident will be normal for every sensor of this model.')) return;
+  edited.add(sensorName({ task, sensor }));
+  for (const earlier of byId('sensors').querySelectorAll('.outcome')) say(earlier, '');
+  await runCommand('accept', { task, sensor, start_ms, accepted, incident: true }, status, ({ periods: [{ normal }] }) =>
+    accepted ? `Now normal: ${normal ?? 'these readings'}.` : 'Undone: such readings alert again.',
   );
   await load();
+  // The row may have moved.
+  status.scrollIntoView({ block: 'nearest' });
 }
 
-/** @param {Sensor} row @returns {Promise<void>} */
-async function forgetSensor({ task, sensor }) {
+/** @param {Sensor} row @param {Element} status @returns {Promise<void>} */
+async function forgetSensor({ task, sensor }, status) {
   if (!confirm(`Forget ${sensor} and its history? It returns with its next reading.`)) return;
-  await runCommand('forget', { task, sensor }, byId('accept-status'), () => `${sensor} is forgotten.`);
+  await runCommand('forget', { task, sensor }, status);
   await load();
 }
 
@@ -168,20 +194,26 @@ async function load() {
   const request = ++requests;
   nextLoad = Infinity;
   const find = /** @type {HTMLInputElement} */ (byId('sensor-filter')).value.trim();
-  /** @type {{sensors?: Sensor[], matches: number}} */
+  /** @type {{sensors?: Sensor[], matches: number, accepted?: AcceptedPeriod[]}} */
   const reply = await fetch(endpoint(`sensors?${new URLSearchParams({ find })}`), { signal: AbortSignal.timeout(30_000) })
     .then((response) => response.json())
     .catch(() => ({}));
   if (request !== requests) return;
   nextLoad = performance.now() + kRefreshMs;
   if (!reply.sensors) return say(byId('sensor-count'), 'Cannot load the sensors; retrying.');
-  const rows = reply.sensors.filter((sensor, i) => showsAll || i < kFirstRows || sensor.silent || sensor.state === 'alert');
+  showAccepted(reply.accepted ?? []);
+  const rows = reply.sensors.filter(
+    (sensor, i) => showsAll || i < kFirstRows || sensor.silent || sensor.state === 'alert' || edited.has(sensorName(sensor)),
+  );
   byId('more-sensors').hidden = rows.length === reply.sensors.length;
   say(byId('sensor-count'), (rows.length < reply.matches ? `${rows.length} of ` : '') + many(reply.matches, 'sensor'));
   keep(
     byId('sensors'),
     rows.map((sensor) => /** @type {[string, Sensor]} */ ([`${sensor.source} ${sensorName(sensor)}`, sensor])),
-    () => el('li', {}, el('div'), el('div'), el('details', {}, el('summary'), el('ol')), el('button', { type: 'button' }, 'Forget')),
+    () => {
+      const forget = el('div', {}, el('button', { type: 'button' }, 'Forget'), outcome());
+      return el('li', {}, el('div'), el('div'), el('details', {}, el('summary'), el('ol')), forget);
+    },
     update,
   );
 }
@@ -189,9 +221,9 @@ async function load() {
 /** @param {import('./state.js').Site} site */
 export function showSensors(site) {
   isEditable = site.editable ?? false;
-  takesCommands = site.commands ?? false;
-  byId('sensors-section').hidden = !site.sensors;
-  if (site.sensors && performance.now() >= nextLoad) void load();
+  const isShown = Boolean(site.sensors ?? site.accepted);
+  byId('sensors-section').hidden = !isShown;
+  if (isShown && performance.now() >= nextLoad) void load();
 }
 
 byId('sensor-filter').addEventListener('input', load);

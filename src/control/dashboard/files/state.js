@@ -65,6 +65,7 @@
  *   unchecked?: string,
  *   alerts?: {value: string, start_ms: number, end_ms?: number, peak?: number, accepted?: boolean,
  *   reason?: {field: string, text: string}}[]}} Sensor
+ * @typedef {{name?: string, task: string, sensor?: string, start_ms: number, normal?: string, error?: string}} AcceptedPeriod
  * @typedef {{link: string, state: 'open' | 'held' | 'spent', budget_bytes: number, used_bytes: number, forecast_bytes: number,
  *   ends_ms: number, error?: string}} Monthly
  * @typedef {object} Site
@@ -80,16 +81,21 @@
  * @property {Record<string, SiteSink>} [sinks] by destination
  * @property {{revision: number, lost: number, error?: string}} [visits] absent if they are not recorded
  * @property {{count: number, alert: number, silent: number, full?: boolean, attention: Sensor[]}} [sensors]
- * @property {boolean} [commands] it is a site folder, which can pause cameras and forget sensors
+ * @property {boolean} [commands] it is a site folder, which `watch` can change
+ * @property {number} [accepted] periods
  * @property {string[]} [paused] cameras, which are not among the tasks
  * @property {string[]} [open_to] networks that need no credentials
- * @property {boolean} [editable] zones can be saved, and alarms accepted
+ * @property {boolean} [editable] the site takes this page's edits
  * @property {Record<string, SiteNode>} nodes
  * @property {Record<string, SiteLink>} links
  * @property {Record<string, SiteTask>} tasks
  * @property {Record<string, SiteEvent>} events
  * @property {Record<string, Answer>} answers
  */
+
+// The server sends something at least every two seconds.
+const kSilenceMs = 6000;
+const kPatienceMs = 20_000;
 
 /**
  * JSON Merge Patch (RFC 7386).
@@ -146,30 +152,38 @@ export function follow(show, tell) {
   let source = null;
   /** @type {Site | null} */
   let site = null;
-  const open = () => {
-    source = new EventSource('events');
-    source.addEventListener('state', (event) => {
-      site = JSON.parse(event.data);
-      tell('');
-      if (site) show(site);
-    });
-    source.addEventListener('change', (event) => {
-      site = merged(site, JSON.parse(event.data));
-      if (site) show(site);
-    });
-    source.addEventListener('error', () => {
-      const since = site ? ` since ${new Date(site.time_ms).toLocaleTimeString()}` : '';
-      tell(`Disconnected${since}. The data shown is stale; retrying.`);
-      // A browser gives up by itself when it hears an error instead of events.
-      if (source?.readyState === EventSource.CLOSED) setTimeout(() => !document.hidden && reopen(), 3000);
-    });
+  let timer = 0;
+  const lose = () => {
+    const since = site ? ` since ${new Date(site.time_ms).toLocaleTimeString()}` : '';
+    tell(`Disconnected${since}. The data shown is stale; retrying.`);
   };
-  const reopen = () => {
+  // A frozen site, or a network that has gone, closes no connection.
+  const expectNews = () => {
+    clearTimeout(timer);
+    timer = setTimeout(() => {
+      lose();
+      // A slow link may need longer for the first document.
+      timer = setTimeout(open, source?.readyState === EventSource.CLOSED ? 0 : kPatienceMs);
+    }, kSilenceMs);
+  };
+  /** @param {Site} next */
+  const hear = (next) => {
+    site = next;
+    expectNews();
+    tell('');
+    show(site);
+  };
+  const open = () => {
     source?.close();
-    open();
+    source = new EventSource('events');
+    source.addEventListener('state', (event) => hear(JSON.parse(event.data)));
+    source.addEventListener('change', (event) => hear(merged(site, JSON.parse(event.data))));
+    source.addEventListener('error', lose);
+    expectNews();
   };
   document.addEventListener('visibilitychange', () => {
-    if (!document.hidden) return reopen();
+    if (!document.hidden) return open();
+    clearTimeout(timer);
     source?.close();
     source = null;
   });

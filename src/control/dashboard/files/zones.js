@@ -1,5 +1,6 @@
 // The zone editor: one polygon at a time on a still frame, by mouse, touch or keyboard.
-import { byId, el, endpoint, keep, plain, say, set, svg } from './dom.js';
+import { runCommand } from './commands.js';
+import { byId, el, keep, say, set, svg } from './dom.js';
 
 /** @typedef {[number, number]} Point from 0 to 1 */
 
@@ -112,21 +113,10 @@ function tell(text) {
 /** @param {Point[]} polygon empty: deletes the zone */
 async function save(polygon) {
   if (isSaving) return;
-  const zone = choice.value || nameField.value.trim().replace(/\s+/g, '-');
+  const zone = choice.value || nameField.value.trim();
   if (!choice.value && zones.has(zone)) return tell(`There is already a zone named ${zone}.`);
   isSaving = true;
-  tell('Saving.');
-  try {
-    const response = await fetch(endpoint('zones'), {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/json' },
-      body: JSON.stringify({ task, zone, before: zones.get(zone) ?? [], points: polygon }),
-    });
-    if (response.ok) dialog.close();
-    else tell(`Not saved: ${plain((await response.json()).error)}`);
-  } catch {
-    tell('The site did not confirm the change. Try again.');
-  }
+  if (await runCommand('zones', { task, zone, before: zones.get(zone) ?? [], points: polygon }, byId('zone-status'))) dialog.close();
   isSaving = false;
 }
 
@@ -140,7 +130,7 @@ export function editZones(name, saved, image, { width, height }) {
   task = name;
   zones = new Map(Object.entries(saved));
   say(byId('zone-title'), `Zones of ${name}`);
-  choice.replaceChildren(el('option', { value: '' }, 'New zone'), ...[...zones.keys()].map((zone) => el('option', {}, zone)));
+  choice.replaceChildren(el('option', { value: '' }, 'New zone'), ...[...zones.keys()].map((zone) => el('option', { value: zone }, zone)));
   stage.style.maxWidth = `${(58 * width) / height}vh`;
   choose();
   dialog.showModal();
