@@ -106,7 +106,8 @@ TEST(EventJson, OfArraysHasAllValuesUnroundedOrSaysThatItHasNot) {
   EXPECT_EQ(
       answer_text(door_with(nullptr), response),
       R"("answer":{"outputs":[{"name":"a","type":"float32","shape":[2],"values":[0.10000000149011612,null]},)"
-      R"({"name":"b","type":"int64","shape":[1],"values":[-3]},{"name":"c","type":"float32","shape":[8388608],"truncated":true}]}})");
+      R"({"name":"b","type":"int64","shape":[1],"values":[-3]},)"
+      R"({"name":"c","type":"float32","shape":[8388608],"truncated":true}]}})");
 }
 
 TEST(MakeEvent, TakesTheFrameFromTheSnapshotOrFromTheInputs) {
