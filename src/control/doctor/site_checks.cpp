@@ -30,6 +30,7 @@
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/camera/first_frame.h"
 #include "runtime/sinks/destination.h"
+#include "runtime/sinks/mqtt_connection.h"
 #include "runtime/sound/sound_input.h"
 
 namespace tideline::doctor {

@@ -103,11 +103,10 @@ TEST(EventJson, OfArraysHasAllValuesUnroundedOrSaysThatItHasNot) {
   add_output<float>(response, "a", {2}, {0.1F, INFINITY});
   add_output<std::int64_t>(response, "b", {1}, {-3});
   add_output<float>(response, "c", {kResultValuesMax}, std::vector<float>(kResultValuesMax));
-  EXPECT_EQ(
-      answer_text(door_with(nullptr), response),
-      R"("answer":{"outputs":[{"name":"a","type":"float32","shape":[2],"values":[0.10000000149011612,null]},)"
-      R"({"name":"b","type":"int64","shape":[1],"values":[-3]},)"
-      R"({"name":"c","type":"float32","shape":[8388608],"truncated":true}]}})");
+  EXPECT_EQ(answer_text(door_with(nullptr), response),
+            R"("answer":{"outputs":[{"name":"a","type":"float32","shape":[2],"values":[0.10000000149011612,null]},)"
+            R"({"name":"b","type":"int64","shape":[1],"values":[-3]},)"
+            R"({"name":"c","type":"float32","shape":[8388608],"truncated":true}]}})");
 }
 
 TEST(MakeEvent, TakesTheFrameFromTheSnapshotOrFromTheInputs) {
