@@ -240,7 +240,8 @@ class Large(unittest.TestCase):
         profile["sizes"][0]["blocks_ms"], profile["blocks"][0]["time_ms"], profile["sizes"][1]["blocks_ms"] = [500], 1000, [5000]
         (self.folder / "profile.json").write_text(json.dumps(profile))
         with rig.cluster(self.folder, 1, "1GB"):
-            words = ["run", model, "--cluster", self.site, "--profile", self.folder / "profile.json", "--warmup", 0, "-n", 1]
+            words = ["run", model, "--cluster", self.site, "--profile", self.folder / "profile.json", "--warmup", 0, "-n", 1,
+                     "--corrected-plan", self.folder / "corrected.json"]
             for lengths, expected in (((2, 200, 290), 3000), ((200, 290, 2), 3000), ((10, 55, 90), 750)):
                 ended = rig.measure(*words, *inputs(*lengths))
                 self.assertAlmostEqual(ended.json()["predicted_ms"], expected, delta=5)

@@ -75,7 +75,9 @@ class StoredSite(release_test.Case):
         visits = release_test.by("id", request(DASHBOARD, "visits")["visits"])
         self.assert_kept(visits[recorded["visit"]["id"]], recorded["visit"])
         self.assertEqual({sink["lost"] for sink in site.json("fleet", "status", "home")["sinks"]}, {0})
-        self.assertEqual({path.name for path in folder.glob("server/*.segment")}, segments)
+        # The detector's steps no longer limit its candidates, which makes them one new segment.
+        after = {path.name for path in folder.glob("server/*.segment")}
+        self.assertEqual((segments - after, len(after - segments)), (set(), 1))
 
 
 if __name__ == "__main__":

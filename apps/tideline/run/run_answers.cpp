@@ -33,6 +33,9 @@ Status RunAnswers::finish(const Context& context) const {
   constexpr std::chrono::milliseconds kLookPeriod{5};
   for (answers::LastDeliveries deliveries; deliveries.are_pending(publisher_->sink_statuses(), std::chrono::steady_clock::now());)
     if (context.interrupted.wait_for(kLookPeriod)) break;
+  if (context.interrupted.cancelled() && !context.quiet &&
+      std::ranges::any_of(publisher_->sink_statuses(), [](const answers::SinkStatus& sink) { return sink.queued > 1; }))
+    fmt::print(stderr, "note: waiting for the sinks to take the last events\n");
   const std::vector<std::string> lines = publisher_->finish();
   // When quiet, errors and losses still go to the log.
   if (!context.quiet) {

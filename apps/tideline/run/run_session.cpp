@@ -83,9 +83,8 @@ void add_run_options(CLI::App& command, RunArguments& arguments) {
   add_ungrouped_option(command, arguments.inputs.model);
   add_measured_task_options(command, arguments);
   command
-      .add_option(
-          "-n,--requests", arguments.settings.requests,
-          "Number of requests, repeating the inputs if they are fewer (default: each input once, or until --duration is over)")
+      .add_option("-n,--requests", arguments.settings.requests,
+                  "Number of requests; files other than videos repeat (default: each input once, or until --duration is over)")
       ->check(CLI::Range(1U, 10'000'000U))
       ->type_name("N");
   command.add_option("--warmup", arguments.settings.warmup, "Warm-up requests, which are not measured")

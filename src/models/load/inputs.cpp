@@ -186,7 +186,10 @@ class Gathering {
           ErrorCode::kNotFound,
           fmt::format("the folder {} has no {} for the model's input {}; give it there or as --input NAME=FILE",
                       printable(folder), printable(input_file_name(missing.front()->name)), printable(missing.front()->name))};
-    if (files.empty()) return Error{ErrorCode::kNotFound, fmt::format("the folder {} has no .npy files", printable(folder))};
+    if (files.empty())
+      return Error{
+          ErrorCode::kNotFound,
+          fmt::format("the folder {} has no images or .npy files for this model; name a video itself", printable(folder))};
     return take_requests(files, missing);
   }
 

@@ -579,7 +579,7 @@ TEST(OutputSteps, WhatDoesNotFitIsRefusedInASentence) {
   EXPECT_EQ((*output_step_specs(step_of(R"({"boxes": {"format": "rows", "score": 0}})"), std::vector<TensorSpec>{f32({1, -1, 7})},
                                 OpenSizes::kLargest))[0]
                 .shape,
-            (std::vector<std::int64_t>{1000, 6}));
+            (std::vector<std::int64_t>{kAllCandidates, 6}));
 }
 
 }  // namespace

@@ -200,6 +200,7 @@ void AlarmStep::see(answers::Event& event, const Context& context, const Publish
   event.is_of_readings = context.scoring.window_results > 0;
   // Until a camera has shown its pace, the rate of its task says more.
   if (event.is_of_readings || !event.sensor.empty() || pause > milliseconds(0)) event.silence_timeout = task->timeout_of(source);
+  if (event.is_of_readings) event.usual_pause = pause;
   source.last = {.task = event.task,
                  .source = event.source,
                  .taken_ms = event.taken_ms,
@@ -209,6 +210,7 @@ void AlarmStep::see(answers::Event& event, const Context& context, const Publish
                  .result = event.result,
                  .sensor = event.sensor,
                  .is_of_readings = event.is_of_readings};
+  source.last.usual_pause = event.usual_pause;
   publish(event);
   raise_overdue(*task, source, now);
 }

@@ -15,6 +15,7 @@
 #include "core/platform/wall_time.h"
 #include "runtime/alarms/alarm_step.h"
 #include "runtime/alarms/reading_archive.h"
+#include "runtime/sinks/event_age.h"
 #include "runtime/sinks/event_fixture.h"
 #include "runtime/sinks/filter_state.h"
 #include "runtime/sinks/liveness.h"
@@ -500,6 +501,19 @@ TEST_F(Alarms, WhatStandsAfterACooldownIsSentThenAlsoAfterARestart) {
   start("changes: true, cooldown: 1h");
   report(200, 9);
   EXPECT_THAT(messages(), ElementsAre("0 start value flow", "60 start value flow"));
+}
+
+TEST_F(Alarms, AResultIsNewsForAMinuteUnlessItsSensorIsKnownToReportRarely) {
+  start("changes: true");
+  const auto is_old_after = [&](minutes age) { return answers::is_old(0, 60'000 * age.count(), last_.usual_pause); };
+  report(1, 2);
+  EXPECT_TRUE(is_old_after(minutes(2)));
+  for (const double flow : {2.0, 2.0, 20.0}) {
+    wait(14);
+    report(1, flow);
+  }
+  EXPECT_FALSE(is_old_after(minutes(20)));
+  EXPECT_TRUE(is_old_after(minutes(31)));
 }
 
 TEST(SensorPace, WithGapNeverOnlyASteadySensorIsSilentBeforeADay) {

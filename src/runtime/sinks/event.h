@@ -55,6 +55,7 @@ struct Event {
   std::vector<Alarm> alarms = {};                // that stand for its source or sensor, the oldest first
   std::vector<AlarmReport> reports = {};         // set by a sink's filter; the key `alarms` of the JSON
   std::chrono::milliseconds silence_timeout{0};  // its source is silent after so long without a result; 0: unknown
+  std::chrono::milliseconds usual_pause{0};      // between the arrivals of its sensor's results; 0: unknown
   bool is_of_readings = false;
   bool is_multi_label = false;  // its classes do not exclude each other
   // It has no new result and no line, and only brings `alarms` to the filters. `result` is the source's last one.

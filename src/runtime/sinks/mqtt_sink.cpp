@@ -108,7 +108,7 @@ class MqttSink : public Sink {
     const auto index = static_cast<std::size_t>(std::find(entries_.begin(), entries_.end(), entry) - entries_.begin());
     if (auto& states = states_.at(index)) {
       // A state has no time, so Home Assistant would act on the past.
-      if (is_old(event.taken_ms, wall_ms(), event.is_of_readings ? event.silence_timeout : kNewsAge)) {
+      if (is_old(event.taken_ms, wall_ms(), event.usual_pause)) {
         if (!event.is_notice && !event.visit)
           health_.warn(
               fmt::format("old results of the task '{}' do not become states of Home Assistant; unless they were "

@@ -163,18 +163,12 @@ std::optional<std::time_t> old_time(const nlohmann::json& line, std::int64_t now
   return time && is_old(std::int64_t{1000} * *time, now_ms) ? time : std::nullopt;
 }
 
-// What a notification reports, without its times, counts and readings.
+// What a notification is about: a sensor, whatever its alarms, or the kinds of objects at a camera.
 std::set<std::string> subjects_of(const nlohmann::json& line) {
-  std::set<std::string> subjects{"sensor " + word_of(member_of(line, "sensor")),
-                                 "incident " + word_of(member_of(line, "incident"))};
+  std::set<std::string> subjects{"sensor " + word_of(member_of(line, "sensor"))};
+  if (line.contains("alarms")) return subjects;
   const nlohmann::json &visit = member_of(line, "visit"), &answer = member_of(line, "answer");
-  if (line.contains("alarms")) {
-    for (const nlohmann::json& alarm : member_of(line, "alarms")) {
-      std::string subject;
-      for (const char* key : {"type", "kind", "value", "field"}) subject += word_of(member_of(alarm, key)) + "\n";
-      subjects.insert(std::move(subject));
-    }
-  } else if (visit.is_object() || member_of(answer, "boxes").empty()) {
+  if (visit.is_object() || member_of(answer, "boxes").empty()) {
     subjects.insert(visit.is_object() ? visit_words(visit) : result_words(line));
   } else {
     for (const nlohmann::json& box : member_of(answer, "boxes")) subjects.insert(label_of(box));
@@ -216,7 +210,7 @@ std::string event_sentence(const Event& event) {
 
 std::string subject_if_old(const Event& event, std::int64_t now_ms) {
   const nlohmann::json line = nlohmann::json::parse(event.line, nullptr, false);
-  if (!old_time(line, now_ms)) return {};
+  if (!old_time(line, now_ms) || notification_of(event, now_ms).is_quiet) return {};
   return fmt::format("{}/{}\n{}", event.task, event.source, fmt::join(subjects_of(line), "\n"));
 }
 

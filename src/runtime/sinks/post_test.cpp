@@ -180,8 +180,9 @@ TEST_F(PostTest, OldNotificationsRingOnceForEachSubject) {
   const Event late = event("door", "2020", person), fresh = event("door", "2999", person), yard = event("yard", "2020", person),
               car = event("door", "2020", R"("answer":{"boxes":[{"label":"car"}]})"),
               start = event("pump", "2020", R"("alarms":[{"type":"start","field":"flow"}])"),
+              heat = event("pump", "2020", R"("alarms":[{"type":"start","field":"heat"}])"),
               end = event("pump", "2020", R"("alarms":[{"type":"end","field":"flow"}])");
-  const std::vector queue{&late, &late, &car, &yard, &start, &late, &end, &fresh, &fresh};
+  const std::vector queue{&late, &late, &car, &yard, &end, &start, &late, &heat, &fresh, &fresh};
   AnswerSink phone = sink("/once");
   phone.format = AnswerSink::Format::kNtfy;
   SinkHealth health("phone", "post");
@@ -193,7 +194,7 @@ TEST_F(PostTest, OldNotificationsRingOnceForEachSubject) {
     ASSERT_EQ(opened->send(std::vector{each}, CancelToken::none()).at(0).kind, Reply::Kind::kAccepted);
     rings += slurp("heads").find("X-Priority: low", before) == std::string::npos ? '+' : '-';
   }
-  EXPECT_EQ(rings, "+-+++--++");
+  EXPECT_EQ(rings, "+-++-+--++");
 }
 
 TEST_F(PostTest, WebhooksOfOneHostAreNamedByWhatTheyGet) {

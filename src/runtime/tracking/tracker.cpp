@@ -38,6 +38,8 @@ constexpr std::int64_t kUnconfirmedHoldMs = 400;
 // An object that vanishes where it has long stood is probably hidden. It is held for a part of that time, up to a limit.
 constexpr std::int64_t kRestPerHold = 4, kHoldMsMax = 30'000;
 constexpr double kRestOverlap = 0.5;
+// Two boxes may show one object if so much of the smaller lies in the larger, and that is at most so many times as large.
+constexpr double kPartShare = 0.7, kPartRatioMax = 4;
 // A track that overlaps the place of its last rest so much has not left it.
 constexpr double kReturnOverlap = 0.7;
 // An object that has stood this long has rested. It sets off at no more than this many heights of its box per second.
@@ -100,6 +102,18 @@ void add_vote(Track& track, const Candidate& box) {
 
 bool has_rested(const Track& track) { return track.last_ms - track.rest.since_ms >= kRestedMs; }
 
+// A detector also gives boxes of a part of an object, and of an object with its neighbour.
+bool may_show_the_same(const Rect& a, const Rect& b) {
+  const auto [smaller, larger] = std::minmax({a.width * a.height, b.width * b.height});
+  const double shared = overlap(a, b);
+  return larger < kPartRatioMax * smaller && shared * (smaller + larger) / (1 + shared) > kPartShare * smaller;
+}
+
+bool rests_in(const Track& track, const Candidate& box) {
+  return track.is_confirmed && has_rested(track) && is_same_label(track.label(), *box.prediction) &&
+         may_show_the_same(track.rest.place, box.rect);
+}
+
 void take_box(Track& track, Candidate& box, std::int64_t now_ms) {
   box.is_taken = true;
   track.box = box.index;
@@ -109,9 +123,13 @@ void take_box(Track& track, Candidate& box, std::int64_t now_ms) {
   track.misses = 0;
   add_vote(track, box);
   track.is_confirmed = track.is_confirmed || (!box.is_followed && now_ms - track.first_ms >= kConfirmMs);
-  if (overlap(track.rest.place, box.rect) < kRestOverlap) {
+  if (!may_show_the_same(track.rest.place, box.rect)) {
     if (has_rested(track)) track.departure = {track.rest, now_ms};
     track.rest = {box.rect, now_ms};
+  } else if (now_ms > track.rest.since_ms) {
+    const double weight = 1.0 / ++track.rest.boxes;
+    for (const auto part : {&Rect::x, &Rect::y, &Rect::width, &Rect::height})
+      track.rest.place.*part = std::lerp(track.rest.place.*part, box.rect.*part, weight);
   }
   if (track.departure && overlap(track.departure->from.place, box.rect) > kReturnOverlap)
     track.rest = std::exchange(track.departure, std::nullopt)->from;
@@ -139,6 +157,12 @@ void match_pass(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::
     tracks[pair.row].motion.correct(boxes[pair.column].rect);
     take_box(tracks[pair.row], boxes[pair.column], now_ms);
   }
+}
+
+void match_resting(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::int64_t now_ms, double overlap_min) {
+  match_pass(tracks, boxes, now_ms, [&](const Track& track, const Rect& /*expected*/, const Candidate& box) {
+    return rests_in(track, box) ? overlap(track.rest.place, box.rect) - overlap_min : 0;
+  });
 }
 
 bool is_within_reach(const Track& track, const Candidate& box, std::int64_t now_ms) {
@@ -285,6 +309,7 @@ void Tracker::update(const Frame& frame) {
   std::vector<Candidate> boxes = candidates_of(frame);
   for (Candidate& box : boxes) box.is_followed = frame.is_followed;
   const auto is_high = [&](const Candidate& box) { return box.score >= frame.start_score; };
+  match_resting(tracks_, boxes, now, kRestOverlap);
   match_pass(tracks_, boxes, now, [&](const Track& track, const Rect& expected, const Candidate& box) {
     return track.is_confirmed && is_high(box) ? overlap(expected, box.rect) * box.score - kFirstPassMin : 0;
   });
@@ -296,6 +321,11 @@ void Tracker::update(const Frame& frame) {
     if (track.is_confirmed) return 0.0;
     const double shared = overlap(expected, box.rect);
     return std::max(is_high(box) ? shared * box.score - kUnconfirmedMin : 0, (shared - kSecondPassMin) * box.score);
+  });
+  match_resting(tracks_, boxes, now, 0);
+  // A second box of a resting object is no other object.
+  std::erase_if(boxes, [&](const Candidate& box) {
+    return !box.is_taken && std::ranges::any_of(tracks_, [&](const Track& track) { return rests_in(track, box); });
   });
   // An object whose scores have been too low for a track is not one that is missing elsewhere.
   for (Candidate& box : boxes)

@@ -59,8 +59,9 @@ struct Track {
   bool was_missing = false;  // between the two
 
   struct Rest {
-    Rect place;
+    Rect place;  // the mean of its boxes there
     std::int64_t since_ms;
+    double boxes = 1;
   };
   Rest rest;
   // It has just left a place where it had rested. That may be wrong: the detector may have missed it while another came near.

@@ -161,7 +161,7 @@ TEST(ZoneTest, ErrorsNameTheCause) {
                                           {"a=0,0,1,0,1,1,min_stai=1s", "min_stai"},
                                           {"a=0,0,1,0,1,1,min_stay=soon", "min_stay"},
                                           {"a: {min_stay: 1s}", "points"},
-                                          {"a/b: [[0,0],[1,0],[1,1]]", "name must be"},
+                                          {"' a': [[0,0],[1,0],[1,1]]", "name must be"},
                                           {"frame=0,0,1,0,1,1", "choose another"}}) {
     const auto zones = parse_zone_options({option});
     ASSERT_FALSE(zones) << option;
@@ -278,6 +278,30 @@ TEST_F(SceneTest, AMissedObjectKeepsItsVisitWhileAnotherPasses) {
       EXPECT_THAT(visits(), ElementsAre("enter person street"));
       scene.end("stopped", now_ms);
     }
+}
+
+TEST_F(SceneTest, BoxesOfThePartsOfAParkedCarAreThatCar) {
+  const auto car = [](double x1, double x2, double score) {
+    return Detection{.prediction = {.score = score, .label = "car"}, .x1 = x1, .y1 = 200, .x2 = x2, .y2 = 230};
+  };
+  const Detection whole = car(200, 260, 0.6), front = car(198, 233, 0.57), back = car(224, 260, 0.53);
+  const std::vector<std::vector<Detection>> views{
+      {whole}, {front, back}, {whole, front}, {back}, {}, {car(200, 330, 0.55), whole}};
+  for (const std::int64_t period : {40, 200, 500, 1'500}) {
+    period_ms = period;
+    events.clear();
+    show({whole}, static_cast<int>(20'000 / period));
+    std::mt19937 random(1);
+    for (int i = 0; i < 300; ++i) {
+      show(views[random() % views.size()], 2);
+      show({whole});
+    }
+    EXPECT_THAT(visits(), ElementsAre("enter car drive")) << period;
+    // One that parks beside it is another.
+    show({whole, car(255, 315, 0.6)}, 10);
+    EXPECT_EQ(visits().size(), 2U) << period;
+    scene.end("stopped", now_ms);
+  }
 }
 
 TEST_F(SceneTest, ABoxThatReachesIntoAZoneInSingleFramesIsNoVisit) {

@@ -106,7 +106,13 @@ std::string changes_text(std::vector<train::AcceptedChange> changes, const std::
              return other.check == ReasonCheck::kLevel && (other.field == change.field || change.check == ReasonCheck::kRelation);
            });
   });
+  // A relation fails for each of its fields.
+  const auto is_relation = [](const train::AcceptedChange& change) { return change.check == ReasonCheck::kRelation; };
   std::vector<std::string> parts;
+  if (std::ranges::count_if(changes, is_relation) > 1) {
+    std::erase_if(changes, is_relation);
+    parts.emplace_back("this relation between the fields");
+  }
   for (const train::AcceptedChange& each : std::span(changes).first(std::min(kNamedMax, changes.size()))) {
     const std::string& field = fields[each.field];
     parts.push_back(each.check == ReasonCheck::kLevel       ? fmt::format("{} {}", field, range_text(each.low, each.high))
