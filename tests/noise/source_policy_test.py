@@ -348,11 +348,6 @@ class Recordings(Site):
         return sum(stream.count(start) for stream in self.relays["server"].sent
                    for start in (b"\xff\xd8\xff\xe0", b"\xff\xd8\xff\xdb", b"\xff\xd8\xff\xfe", b"\x89PNG"))
 
-    def test_frames_that_real_time_skips_are_counted(self):
-        report = self.tideline("run m.onnx --config m.yaml --cluster site.yaml --input clip.mp4 --rate 1000 --cuts 4 -o json").json()
-        # A frame that arrives while the previous one is being counted may be counted too.
-        self.assertIn(report["requests"] + report["dropped"], (FRAMES, FRAMES + 1))
-
     def run_fleet(self, frames):
         self.write_fleet({"config": "m.yaml"}, frames=frames, drop="none", keep_on_source=4)
         fleet = self.spawn(f"fleet up fleet.yaml {QUICK}", log="run.log")

@@ -236,11 +236,14 @@ class Site(Pump):
         several = self.tideline("watch --site plant --accept pumps/north@2", exit_code=3).stderr
         self.assertIn("matches several recent alarms", several)
         *_, flow, heat = re.findall(r"pumps/north@\S+Z", several)
-        self.assertRegex(accept(flow), r"^flow -50\d to -49\d$")
-        # The readings of the heat's alarm have that flow too, so its period replaces the flow's.
-        self.assertRegex(accept(heat), r"^flow -50\d to -49\d, heat 89[.\d]* to 90")
-        self.assertIn("1 period is no longer", self.tideline("watch --site plant --unset", "accept=" + heat).stderr)
-        self.assertRegex(accept("pumps/north"), r"^flow -50\d to -49\d, flow 6\d.* to 7\d.*, heat")
+        # The window that raised the alarm still has the level before it.
+        low, before = r"^flow -50[.\d]+ to -49[.\d]+", r", flow 6[.\d]+ to 7[.\d]+"
+        self.assertRegex(accept(flow), low + before + "$")
+        # The readings of the heat's alarm have that flow too.
+        self.assertRegex(accept(heat), low + r", heat 89[.\d]* to 90")
+        for name in heat, flow:
+            self.assertIn("1 period is no longer", self.tideline("watch --site plant --unset", "accept=" + name).stderr)
+        self.assertRegex(accept("pumps/north"), low + before + ", heat")
 
         # The quota deletes the oldest file first, which has the start of the first alarm.
         self.tideline("watch --site plant --unset accept")
