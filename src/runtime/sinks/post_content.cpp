@@ -158,9 +158,9 @@ std::string alarm_words(const nlohmann::json& line) {
 }
 
 // Nothing unless the event is old.
-std::optional<std::time_t> old_time(const nlohmann::json& line, std::int64_t now_ms) {
+std::optional<std::time_t> old_time(const Event& event, const nlohmann::json& line, std::int64_t now_ms) {
   const std::optional<std::time_t> time = seconds_of(word_of(member_of(line, "time")));
-  return time && is_old(std::int64_t{1000} * *time, now_ms) ? time : std::nullopt;
+  return time && is_old(std::int64_t{1000} * *time, now_ms, event.usual_pause) ? time : std::nullopt;
 }
 
 // What a notification is about: a sensor, whatever its alarms, or the kinds of objects at a camera.
@@ -188,7 +188,7 @@ Notification notification_of(const Event& event, std::int64_t now_ms) {
     return word_of(member_of(alarm, "type")) == "end" || (is_of_value(alarm) && word_of(member_of(line, "incident")) == "digest");
   };
   Notification notification{event_sentence(event), !alarms.empty() && std::all_of(alarms.begin(), alarms.end(), is_quiet)};
-  const std::optional<std::time_t> time = old_time(line, now_ms);
+  const std::optional<std::time_t> time = old_time(event, line, now_ms);
   if (std::tm day{}; time && ::localtime_r(&*time, &day) != nullptr)
     notification.text +=
         fmt::format(" (as of {}-{:02}-{:02} {})", 1900 + day.tm_year, 1 + day.tm_mon, day.tm_mday, clock_words(*time));
@@ -210,7 +210,7 @@ std::string event_sentence(const Event& event) {
 
 std::string subject_if_old(const Event& event, std::int64_t now_ms) {
   const nlohmann::json line = nlohmann::json::parse(event.line, nullptr, false);
-  if (!old_time(line, now_ms) || notification_of(event, now_ms).is_quiet) return {};
+  if (!old_time(event, line, now_ms) || notification_of(event, now_ms).is_quiet) return {};
   return fmt::format("{}/{}\n{}", event.task, event.source, fmt::join(subjects_of(line), "\n"));
 }
 

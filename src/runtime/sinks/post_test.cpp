@@ -195,6 +195,11 @@ TEST_F(PostTest, OldNotificationsRingOnceForEachSubject) {
     rings += slurp("heads").find("X-Priority: low", before) == std::string::npos ? '+' : '-';
   }
   EXPECT_EQ(rings, "+-++-+--++");
+  constexpr std::int64_t kFiveMinutesLaterMs = 1'577'837'100'000;
+  Event punctual = start;
+  EXPECT_NE(subject_if_old(punctual, kFiveMinutesLaterMs), "");
+  punctual.usual_pause = std::chrono::minutes(3);
+  EXPECT_EQ(subject_if_old(punctual, kFiveMinutesLaterMs), "");
 }
 
 TEST_F(PostTest, WebhooksOfOneHostAreNamedByWhatTheyGet) {

@@ -40,6 +40,8 @@ constexpr std::int64_t kRestPerHold = 4, kHoldMsMax = 30'000;
 constexpr double kRestOverlap = 0.5;
 // Two boxes may show one object if so much of the smaller lies in the larger, and that is at most so many times as large.
 constexpr double kPartShare = 0.7, kPartRatioMax = 4;
+// The detector has doubts about such a second box. From this score on, a box may be a visitor in front of a resting object.
+constexpr double kClearScore = 0.7;
 // A track that overlaps the place of its last rest so much has not left it.
 constexpr double kReturnOverlap = 0.7;
 // An object that has stood this long has rested. It sets off at no more than this many heights of its box per second.
@@ -110,7 +112,7 @@ bool may_show_the_same(const Rect& a, const Rect& b) {
 }
 
 bool rests_in(const Track& track, const Candidate& box) {
-  return track.is_confirmed && has_rested(track) && is_same_label(track.label(), *box.prediction) &&
+  return box.score < kClearScore && track.is_confirmed && has_rested(track) && is_same_label(track.label(), *box.prediction) &&
          may_show_the_same(track.rest.place, box.rect);
 }
 
@@ -159,9 +161,13 @@ void match_pass(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::
   }
 }
 
-void match_resting(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::int64_t now_ms, double overlap_min) {
+// The doubtful boxes at the place of a resting object are its own. It takes the best if it has none, and the others get no track.
+void match_resting(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::int64_t now_ms) {
   match_pass(tracks, boxes, now_ms, [&](const Track& track, const Rect& /*expected*/, const Candidate& box) {
-    return rests_in(track, box) ? overlap(track.rest.place, box.rect) - overlap_min : 0;
+    return rests_in(track, box) ? overlap(track.rest.place, box.rect) : 0;
+  });
+  std::erase_if(boxes, [&](const Candidate& box) {
+    return !box.is_taken && std::ranges::any_of(tracks, [&](const Track& track) { return rests_in(track, box); });
   });
 }
 
@@ -309,7 +315,6 @@ void Tracker::update(const Frame& frame) {
   std::vector<Candidate> boxes = candidates_of(frame);
   for (Candidate& box : boxes) box.is_followed = frame.is_followed;
   const auto is_high = [&](const Candidate& box) { return box.score >= frame.start_score; };
-  match_resting(tracks_, boxes, now, kRestOverlap);
   match_pass(tracks_, boxes, now, [&](const Track& track, const Rect& expected, const Candidate& box) {
     return track.is_confirmed && is_high(box) ? overlap(expected, box.rect) * box.score - kFirstPassMin : 0;
   });
@@ -322,11 +327,7 @@ void Tracker::update(const Frame& frame) {
     const double shared = overlap(expected, box.rect);
     return std::max(is_high(box) ? shared * box.score - kUnconfirmedMin : 0, (shared - kSecondPassMin) * box.score);
   });
-  match_resting(tracks_, boxes, now, 0);
-  // A second box of a resting object is no other object.
-  std::erase_if(boxes, [&](const Candidate& box) {
-    return !box.is_taken && std::ranges::any_of(tracks_, [&](const Track& track) { return rests_in(track, box); });
-  });
+  match_resting(tracks_, boxes, now);
   // An object whose scores have been too low for a track is not one that is missing elsewhere.
   for (Candidate& box : boxes)
     box.is_untracked_object = !box.is_taken && std::ranges::any_of(untracked_, [&](const std::vector<Rect>& earlier) {

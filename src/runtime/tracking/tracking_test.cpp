@@ -300,6 +300,9 @@ TEST_F(SceneTest, BoxesOfThePartsOfAParkedCarAreThatCar) {
     // One that parks beside it is another.
     show({whole, car(255, 315, 0.6)}, 10);
     EXPECT_EQ(visits().size(), 2U) << period;
+    // So is one that the detector sees clearly in front of it.
+    show({whole, car(255, 315, 0.6), car(198, 233, 0.8)}, 10);
+    EXPECT_EQ(visits().size(), 3U) << period;
     scene.end("stopped", now_ms);
   }
 }
