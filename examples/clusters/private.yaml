@@ -1,4 +1,4 @@
-# The three parties of `tideline run --private` (docs/guides/private-inference.md).
+# The three parties of `tideline run --private` (docs/guides/privacy.md).
 version: 2
 nodes:
   - {name: device, tier: device, address: "127.0.0.1:7411"}

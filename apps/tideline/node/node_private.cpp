@@ -26,7 +26,7 @@ Status check_encrypted(std::string_view option, const Address& address, const No
 void add_private_node_options(CLI::App& command, PrivateNodeArguments& arguments) {
   command.add_flag("--dealer", arguments.is_dealer,
                    "Deal the randomness of private inference; its operator must be independent of devices and servers "
-                   "(docs/guides/private-inference.md)");
+                   "(docs/guides/privacy.md)");
   command
       .add_option("--private-models", arguments.models,
                   "Folder of weights files from `tideline plan --private --weights-out`, for `run --private`")

@@ -1,4 +1,4 @@
-// The options of `node` that make it the server or the dealer of private inference (docs/guides/private-inference.md).
+// The options of `node` that make it the server or the dealer of private inference (docs/guides/privacy.md).
 #pragma once
 
 #include <string>

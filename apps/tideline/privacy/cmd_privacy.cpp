@@ -43,7 +43,7 @@ void add_privacy_command(CLI::App& app, Context& context) {
   command.footer(
       "Trains small decoders for each cut, and scores them on held-out images. Leakage is 1 for an exact reconstruction, and 0\n"
       "for one no better than the mean image. A failed reconstruction is no guarantee (docs/guides/privacy.md).\n"
-      "JSON: the file that --out gets (docs/formats/leakage.md).\n"
+      "JSON: the file that --out gets (docs/internals/formats/other-output.md).\n"
       "Examples:\n"
       "  tideline privacy resnet18.onnx --config resnet18.yaml --data photos --report privacy.html\n"
       "  tideline plan resnet18.onnx --config resnet18.yaml --input photo.jpg --cluster cluster.yaml --limit leakage=0.5");

@@ -1,4 +1,4 @@
-// The model of two-party inference (docs/guides/private-inference.md). This process is the device: nothing is profiled or planned
+// The model of two-party inference (docs/guides/privacy.md). This process is the device: nothing is profiled or planned
 // on nodes, and the cluster's source node is not contacted.
 #pragma once
 

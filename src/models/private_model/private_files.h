@@ -1,4 +1,4 @@
-// The two files of a model for private inference (docs/guides/private-inference.md#files). Neither is ONNX, so no other program
+// The two files of a model for private inference (docs/internals/two-party.md#files). Neither is ONNX, so no other program
 // can mistake the public one for the model. Functions without state; the decoders are safe on any bytes.
 #pragma once
 

@@ -1,7 +1,7 @@
 // `--limit leakage=X`: from the file that `tideline privacy` wrote to the number of blocks that stay on the source.
 //
 // A cut is a function of every cut before it, so the cuts that leak too much are always the first ones, and the limit is exactly
-// a Question::keep_on_source. docs/formats/leakage.md has the file. Thread-safe.
+// a Question::keep_on_source. docs/internals/formats/other-output.md has the file. Thread-safe.
 #pragma once
 
 #include <cstdint>

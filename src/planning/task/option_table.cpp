@@ -279,7 +279,7 @@ Rows goal_rows() {
        read_kept_blocks, kKeepOnSource, kCluster},
       {"--private", kButDetector | kAtPlan | kAtWatch | kTask, kSwitch, "",
        "Two-party inference: the server does not see the input, nor the device the weights behind the cut. Assumes semi-honest "
-       "parties and an independent dealer (docs/guides/private-inference.md)",
+       "parties and an independent dealer (docs/guides/privacy.md)",
        [](Spec spec, Text text) { return store(spec.is_private, text); }, kPrivate, kCluster, kPrivateSafe},
       {"--server", kButDetector | kAtPlan | kAtWatch | kTask, kWord, "NODE",
        "With --private: the node with the weights (default: the only one beside source and dealer)",

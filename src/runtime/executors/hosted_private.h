@@ -1,4 +1,4 @@
-// HostedPrivate: private inference in which the camera's own node is the device (docs/guides/private-inference.md#in-a-fleet).
+// HostedPrivate: private inference in which the camera's own node is the device (docs/guides/privacy.md#private-inference).
 // What runs in the clear is pushed to that node as segments. A value.
 #pragma once
 

@@ -1,4 +1,4 @@
-// PrivateExecutor: the device's side of two-party inference (docs/guides/private-inference.md). This process is the device: it
+// PrivateExecutor: the device's side of two-party inference (docs/guides/privacy.md). This process is the device: it
 // runs the blocks before the cut and the output steps itself, and sends only masked values. While a node is away a request is
 // retried until its timeout, each time with a new deal. DispatchExecutor does not fit that: it moves a request away from a
 // failed route and gives up on an overloaded one, and here there is no other route.

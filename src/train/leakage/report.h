@@ -1,4 +1,4 @@
-// A Measurement as a table, as the file that planning reads (docs/formats/leakage.md), and as a page. Pure.
+// A Measurement as a table, as the file that planning reads (docs/internals/formats/other-output.md), and as a page. Pure.
 #pragma once
 
 #include "core/report/page.h"

@@ -98,7 +98,7 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
               private:
                 description: 'Two-party inference: the server does not see the input, nor the device the
-                  weights behind the cut. Assumes semi-honest parties and an independent dealer (docs/guides/private-inference.md)'
+                  weights behind the cut. Assumes semi-honest parties and an independent dealer (docs/guides/privacy.md)'
                 type: boolean
               model:
                 description: The name of an entry of models.
