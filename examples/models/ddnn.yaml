@@ -1,4 +1,4 @@
-# Per-camera preprocessing and exit thresholds for `tideline zoo ddnn` (docs/guides/multi-view.md).
+# Per-camera preprocessing and exit thresholds for `tideline zoo ddnn` (docs/guides/parallel.md).
 version: 1
 input:
   size: [16, 16]

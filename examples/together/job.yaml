@@ -1,5 +1,5 @@
 # Trains each camera's own output, the exits `local` and `edge`, and `cloud` jointly, all with weight 1. During training the model
-# drops each camera from a quarter of the samples (docs/guides/multi-view.md).
+# drops each camera from a quarter of the samples (docs/guides/parallel.md).
 #   examples/run together
 version: 1
 model: ddnn.onnx

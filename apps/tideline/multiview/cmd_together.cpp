@@ -125,7 +125,7 @@ void add_together_command(CLI::App& app, Context& context) {
       "multiview", "Run multi-view inference: combine several devices' views of one scene, even if some devices fail");
   command.alias("together");
   const auto arguments = std::make_shared<TogetherArguments>();
-  command.add_option("model", arguments->model, "A multi-view model (docs/guides/multi-view.md)")->required()->type_name("MODEL");
+  command.add_option("model", arguments->model, "A multi-view model (docs/guides/parallel.md)")->required()->type_name("MODEL");
   command
       .add_option("--config", arguments->config,
                   "model.yaml: `input` for each device's preprocessing, `gates` for the early exits")

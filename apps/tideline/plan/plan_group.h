@@ -1,4 +1,4 @@
-// `plan` of a model that several devices answer together (docs/guides/multi-view.md): what is behind the devices is planned as
+// `plan` of a model that several devices answer together (docs/guides/parallel.md): what is behind the devices is planned as
 // any other model, and the devices' part of the time is measured on them.
 #pragma once
 

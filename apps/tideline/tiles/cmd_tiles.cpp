@@ -337,7 +337,7 @@ void add_tiles_command(CLI::App& app, Context& context) {
   command.footer(
       "Convolutions are local, so a tile needs only a region of the image. If a node fails or hangs, the other nodes take over "
       "its\n"
-      "tiles (docs/guides/tiles.md). Unlike `run --tiles`, this command computes the other blocks in its own process.\n"
+      "tiles (docs/guides/parallel.md). Unlike `run --tiles`, this command computes the other blocks in its own process.\n"
       "Examples:\n"
       "  tideline tiles yolov2.onnx --grid 5x5\n"
       "  tideline tiles yolov2.onnx --cluster boards.yaml --grid 3x3 --verify\n"

@@ -11,7 +11,7 @@ inline constexpr int kZeroFeatureIndex = 7'000'001;
 
 // All of the text is its cause, because nothing else is reported of an absent device.
 inline Error zero_feature_error() {
-  return {ErrorCode::kInvalidArgument, "a feature is 0, which one bit cannot carry (docs/guides/multi-view.md)",
+  return {ErrorCode::kInvalidArgument, "a feature is 0, which one bit cannot carry (docs/guides/parallel.md)",
           ErrorReason::kZeroFeature};
 }
 

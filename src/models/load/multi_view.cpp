@@ -33,7 +33,7 @@ Error multi_view_refusal() {
   return {
       ErrorCode::kInvalidArgument,
       "this is a multi-view model, which takes an image from each of several devices: run it with `tideline multiview`, or as "
-      "a fleet task with `devices` (docs/guides/multi-view.md)"};
+      "a fleet task with `devices` (docs/guides/parallel.md)"};
 }
 
 Status check_single_view(const std::string& file) { return is_multi_view(file) ? Status(multi_view_refusal()) : Status(); }

@@ -1,6 +1,6 @@
 // DDNN (Teerapittayanon, McDanel, Kung, 2017) for six cameras that see the same thing, each in 16x16 grey points. A camera makes
 // scores of ten classes and a binary feature map of 4 filters. The scores of all cameras are aggregated for the exit `local`, the
-// maps for the exits `edge` and `cloud`. docs/guides/multi-view.md has what the names of tensors mean.
+// maps for the exits `edge` and `cloud`. docs/guides/parallel.md has what the names of tensors mean.
 #include <functional>
 #include <numeric>
 #include <string>

@@ -207,7 +207,7 @@ Rows placement_rows() {
        "--results DIR); default: as in the cluster file, else source",
        [](Spec spec, Text text) { return store(spec.choice.result_to, text); }, kNone, kCluster},
       {"--tiles", kSingle | kAtPlan | kAtWatch | kTask, kWord, "MODE",
-       "Divide each image among the nodes (docs/guides/tiles.md): auto (the default: where notably faster, or nothing else "
+       "Divide each image among the nodes (docs/guides/parallel.md): auto (the default: where notably faster, or nothing else "
        "fits), off, strips, a grid such as 3x3, neurons (fully connected layers), or strips+neurons",
        read_tiles, kTiles},
       {"--split", kSingle | kAtPlan, kSwitch, "", "Use the best split of the network, even if not splitting is better",

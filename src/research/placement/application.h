@@ -1,4 +1,4 @@
-// Application: a graph of stream operators, as app.yaml describes it (docs/formats/application.md). A value.
+// Application: a graph of stream operators, as app.yaml describes it (docs/guides/parallel.md). A value.
 #pragma once
 
 #include <array>

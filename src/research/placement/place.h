@@ -1,4 +1,4 @@
-// Places an application on a cluster (docs/guides/placement.md).
+// Places an application on a cluster (docs/guides/parallel.md).
 //
 //   TIDELINE_TRY(const Placed placed, place(application, cluster, {}, control));
 #pragma once

@@ -1,4 +1,4 @@
-// GroupExecutor: several devices compute one result together (DDNN; docs/guides/multi-view.md). Each runs its part of the model
+// GroupExecutor: several devices compute one result together (DDNN; docs/guides/parallel.md). Each runs its part of the model
 // on its own image and sends its scores. If the first exit is confident, that is the result; otherwise the devices' features
 // follow, one bit each, and the upstream nodes compute it.
 //

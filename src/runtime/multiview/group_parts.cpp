@@ -146,7 +146,7 @@ class Group {
   Result<TensorSpec> tensor(const std::string& name) const {
     const auto found = tensors_.find(name);
     if (found == tensors_.end())
-      return group_error(fmt::format("'{}' is not a multi-view model: it has no tensor '{}' (docs/guides/multi-view.md)",
+      return group_error(fmt::format("'{}' is not a multi-view model: it has no tensor '{}' (docs/guides/parallel.md)",
                                      printable(graph_.name), name));
     const GraphTensor& known = *found->second;
     return TensorSpec{name, known.spec.dtype, known.is_measured ? known.measured_shape : known.spec.shape};
@@ -201,7 +201,7 @@ class Group {
     if (!skipped_answer.empty())
       return group_error(
           fmt::format("the model's output '{}' does not read 'present', so it cannot ignore a missing device: multiply each "
-                      "device's features by its entry of 'present' (docs/guides/multi-view.md)",
+                      "device's features by its entry of 'present' (docs/guides/parallel.md)",
                       printable(skipped_answer)));
     if (parts.local_output.empty()) return group_error("no output is computed from the devices' scores and 'present'");
     if (parts.outputs_behind.empty()) return group_error("no output is computed from the devices' features and 'present'");

@@ -1,5 +1,5 @@
 // GroupParts: a model for several devices that see the same moment, taken apart into what runs where (DDNN;
-// docs/guides/multi-view.md).
+// docs/guides/parallel.md).
 //
 // The file is one ONNX model. Its tensors say by their names where it is cut: `device1.picture`, `device1.scores` and
 // `device1.features` of each device, numbered from 1 on, and `present`, which has a one for each device that is there. Features

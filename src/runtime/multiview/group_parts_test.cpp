@@ -181,7 +181,7 @@ TEST(GroupPartsTest, AZeroThatNoProbeFoundFailsTheRequestByName) {
   // 8 x 101 + 92 - 900 = 0, in the last feature alone.
   const Status refused = run_with_corner(92);
   ASSERT_FALSE(refused);
-  const std::string cause = "a feature is 0, which one bit cannot carry (docs/guides/multi-view.md)";
+  const std::string cause = "a feature is 0, which one bit cannot carry (docs/guides/parallel.md)";
   EXPECT_EQ(cause_of(refused.error()), cause);
   EXPECT_EQ(explain_zero_features(with_context(refused.error(), "loading")).message, cause);
   EXPECT_TRUE(run_with_corner(91));
