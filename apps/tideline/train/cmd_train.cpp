@@ -142,7 +142,7 @@ constexpr const char* kExample =
     "    outcome {before, after, warnings}, bytes_by_worker, model, weights_sha256.\n"
     "    With --new-head: model, config, results, features, accuracy, classes [{name, train, test, correct}], left_out [{file, "
     "why}],\n"
-    "    baseline, warnings; with --cluster also nodes, rounds, update_bytes, trunk_bytes (docs/reference/train.md).\n"
+    "    baseline, warnings; with --cluster also nodes, rounds, update_bytes, trunk_bytes (docs/internals/training.md).\n"
     "Examples:\n"
     "  tideline train --anomaly pump.csv --out pump\n"
     "  tideline train --forecast power meter.csv --horizon 6 --out meter\n"
