@@ -1,4 +1,4 @@
-// One small model for each output format of docs/guides/prepare-a-model.md. Each detects 0, 1 or 2 known objects, by the number
+// One small model for each output format of docs/guides/models.md. Each detects 0, 1 or 2 known objects, by the number
 // of white stripes in its picture, and writes them as that format's exporter does. The encoders here share no code with the
 // product's decoders.
 #pragma once

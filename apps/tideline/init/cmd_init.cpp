@@ -261,7 +261,7 @@ void add_init_command(CLI::App& app, Context& context) {
       ->type_name("N");
   add_output_option(command, context);
   command.footer(
-      "Each setting is marked sure or guessed; the file explains how to check a guess (docs/guides/prepare-a-model.md).\n"
+      "Each setting is marked sure or guessed; the file explains how to check a guess (docs/guides/models.md).\n"
       "Examples:\n"
       "  tideline init yolov8n.onnx --input street.jpg\n"
       "  tideline init classifier.onnx --out door.yaml --data door/  # door/open/1.jpg, door/shut/7.jpg");

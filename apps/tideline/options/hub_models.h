@@ -9,7 +9,7 @@
 
 namespace tideline::app {
 
-inline constexpr const char* kModelHelp = "The model: an .onnx file, or hf:OWNER/NAME[/FILE][@REVISION] (docs/formats/hub.md)";
+inline constexpr const char* kModelHelp = "The model: an .onnx file, or hf:OWNER/NAME[/FILE][@REVISION] (docs/guides/models.md)";
 
 // Replaces a name of the hub with its file in the cache. Other names stay.
 Status fetch_model(const Context& context, std::string& model);

@@ -24,7 +24,7 @@ void add_sample_options(CLI::App& command, ModelArguments& arguments) {
   command
       .add_option("--cut-width", arguments.cut_width,
                   "Maximum number of tensors in a cut (default: 1, or more if that leaves few cut points; see "
-                  "docs/guides/text-models.md)")
+                  "docs/guides/models.md)")
       ->check(CLI::Range(1U, 64U))
       ->type_name("N");
   command

@@ -29,7 +29,7 @@ constexpr std::array kTypeRules{
     TypeRule{ModelType::kDfine, "labels [1,n], boxes [1,n,4] and scores [1,n]"},
     TypeRule{ModelType::kRfdetr, "boxes [1,n,4] and logits [1,n,classes]"},
     TypeRule{ModelType::kYolox, "one output [1,cells,5+classes] for the strides 8, 16 and 32"},
-    TypeRule{ModelType::kYoloGeneric, "a layout of docs/reference/detectors.md other than the three-head exports"}};
+    TypeRule{ModelType::kYoloGeneric, "a layout of docs/guides/models.md other than the three-head exports"}};
 
 TypedOutput with_frigate_settings(ModelType type, OutputSection section) {
   const bool needs_nms =

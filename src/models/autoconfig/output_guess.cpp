@@ -26,7 +26,7 @@ constexpr double kIndependentScoreMin = 0.05;
 Error not_read(const Clues& clues, std::string_view what) {
   return Error{ErrorCode::kUnsupported,
                fmt::format("{} outputs {}; `tideline init` reads boxes, classes and text boxes. A model.yaml written by hand can "
-                           "still describe it (docs/reference/detectors.md#other-layouts)",
+                           "still describe it (docs/guides/models.md#other-layouts)",
                            printable(clues.file), what)};
 }
 
@@ -51,7 +51,7 @@ Error needs_a_photo(const Clues& clues, const std::vector<Numbers>& outputs) {
   return Error{ErrorCode::kUnsupported,
                fmt::format("{} found nothing in the trial run ({}), and its file does not say how it writes boxes: run `tideline "
                            "init` with --input and a photo of something that it detects, or describe it by hand "
-                           "(docs/reference/detectors.md#other-layouts)",
+                           "(docs/guides/models.md#other-layouts)",
                            printable(clues.file), shapes_of(outputs))};
 }
 
@@ -129,7 +129,7 @@ OutputGuess unknown_layout(const std::vector<Numbers>& outputs, const Clues& clu
   OutputGuess unknown =
       raw_outputs(kNumericModel, fmt::format("no known format of boxes or classes accounts for {}", shapes_of(outputs)));
   if (clues.picture)
-    unknown.notes.back() += ". For a detector, write the `output` section by hand (docs/reference/detectors.md#other-layouts)";
+    unknown.notes.back() += ". For a detector, write the `output` section by hand (docs/guides/models.md#other-layouts)";
   unknown.is_unknown = true;
   return unknown;
 }
@@ -284,7 +284,7 @@ Error reads_text(const Clues& clues) {
   return Error{
       ErrorCode::kUnsupported,
       fmt::format("{} reads a line of text: give it to `run` as --reader, together with a text detector{}, or write a model.yaml "
-                  "with the step `ctc` (docs/guides/text-models.md)",
+                  "with the step `ctc` (docs/guides/models.md)",
                   printable(clues.file), clues.metadata("character").empty() ? " and with its --characters" : "")};
 }
 
@@ -348,7 +348,7 @@ Result<OutputGuess> guess_output(const std::vector<Tensor>& outputs, const Clues
     return Error{
         ErrorCode::kUnsupported,
         fmt::format("{} outputs boxes of {} ({}), but {} has {} names: export it again with the names of its classes, or "
-                    "describe it by hand (docs/reference/detectors.md#other-layouts)",
+                    "describe it by hand (docs/guides/models.md#other-layouts)",
                     printable(clues.file), counted(boxes.classes_despite_labels), shapes_of(numbers), clues.labels_from,
                     clues.labels.size())};
   // Its preprocessing depends on the task.

@@ -4,7 +4,7 @@
 //   TIDELINE_TRY(const Reading reading, read_a_model("yolov8n.onnx", {.photo = "street.jpg"}, cancel));
 //   TIDELINE_CHECK_OK(write_file_atomic("yolov8n.yaml", write_model_yaml(reading)));
 //
-// A value. docs/guides/prepare-a-model.md says which models are read.
+// A value. docs/guides/models.md says which models are read.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
 // The table of export signatures: the only place that says which outputs are boxes, and in which layout. A row applies only if
-// it has a role for every output. docs/reference/detectors.md lists the rows. Pure; thread-safe.
+// it has a role for every output. docs/internals/init.md lists the rows. Pure; thread-safe.
 #pragma once
 
 #include <cstdint>

@@ -301,7 +301,7 @@ TEST_F(SignaturesTest, ImportedWeightsTakeAnyPhotoUpright) {
 TEST_F(SignaturesTest, TheManualListsEveryRow) {
   const char* const source = std::getenv("TIDELINE_SOURCE_DIR");
   ASSERT_NE(source, nullptr);
-  const std::string page = read_file(std::string(source) + "/docs/reference/detectors.md", limits::kYamlFileBytesMax).value();
+  const std::string page = read_file(std::string(source) + "/docs/internals/init.md", limits::kYamlFileBytesMax).value();
   for (const std::string_view exporter : known_exporters())
     EXPECT_NE(page.find("| " + std::string(exporter) + " |"), std::string::npos) << exporter;
 }

@@ -1,4 +1,4 @@
-// Client: the hub's HTTP interface. Configured by the environment (docs/formats/hub.md). Not thread-safe.
+// Client: the hub's HTTP interface. Configured by the environment (docs/guides/models.md). Not thread-safe.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
 // From the name of a model to its ONNX file. Names of the form hf:OWNER/NAME[/FILE][@REVISION] are downloaded from the model hub
-// into a cache (docs/formats/hub.md). Thread-safe, but not while another thread changes the environment.
+// into a cache (docs/guides/models.md). Thread-safe, but not while another thread changes the environment.
 //
 // Call it only for names that the local user wrote, never for those of a remote caller: it spends that user's token and disk.
 //

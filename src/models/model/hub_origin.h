@@ -1,5 +1,5 @@
 // HubOrigin: the file of the model hub that has a model's weights, so that a node can fetch them instead of receiving them
-// (docs/formats/hub.md). It is stored beside the ONNX file. It is only a hint: a wrong one costs a download, and changes no
+// (docs/guides/models.md). It is stored beside the ONNX file. It is only a hint: a wrong one costs a download, and changes no
 // result.
 #pragma once
 

@@ -87,7 +87,7 @@ std::optional<std::string> subnormal_warning(const Model& model) {
   if (worst == nullptr) return std::nullopt;
   return fmt::format(
       "{:.0f} % of the weights of layer '{}' in {} are subnormal, which makes it many times slower on some processors: set them "
-      "to zero (docs/guides/prepare-a-model.md#subnormal-weights)",
+      "to zero (docs/guides/models.md#subnormal-weights)",
       100 * largest, printable(worst->name), model.name());
 }
 
