@@ -1,5 +1,5 @@
-// Everything that a program needs to plan a model and to run it over a cluster. docs/embedding.md has the page; examples/embed a
-// whole program.
+// Everything that a program needs to plan a model and to run it over a cluster. docs/guides/libraries.md has the page;
+// examples/embed a whole program.
 #pragma once
 
 #include "tideline/ask_plan.h"

@@ -407,7 +407,7 @@ class Clusters(WheelCase):
         self.assertEqual(request(), "-36.0 True")
 
     def test_the_python_guide_shows_what_it_prints(self):
-        page = ROOT / "docs/guides/python.md"
+        page = ROOT / "docs/guides/libraries.md"
         examples = "\n".join(re.findall(r"^```pycon\n(.*?)^```", page.read_text(), re.M | re.S))
         shutil.copy(self.cluster("gateway", "server"), self.folder / "cluster.yaml")
         shutil.copy(DETECTOR.with_name("ch_ppocr_mobile_v2.0_cls_infer.onnx"), self.folder / "cls.onnx")
