@@ -14,7 +14,7 @@ from deployment import DESTINATIONS, Task
 from frames import CAMERAS, FPS
 from harness import Failure, wait_for
 
-# What a killed process may lose: results of its last second at most (docs/formats/cameras.md, docs/formats/events.md).
+# What a killed process may lose: results of its last second at most (docs/guides/cameras.md, docs/formats/events.md).
 UNSAVED_FRAMES = 1 * FPS
 TASKS_MAX = 6
 

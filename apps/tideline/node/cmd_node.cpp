@@ -466,7 +466,7 @@ void add_node_command(CLI::App& app, Context& context) {
       ->type_name("DIR");
   command
       ->add_option("--cameras", options->cameras,
-                   "File of the cameras that this node may read, as NAME: ADDRESS (docs/formats/cameras.md). Fleets refer to "
+                   "File of the cameras that this node may read, as NAME: ADDRESS (docs/guides/cameras.md). Fleets refer to "
                    "them as {camera: NAME}. Their results are queued in the --store folder")
       ->type_name("FILE");
   command

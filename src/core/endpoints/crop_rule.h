@@ -1,4 +1,4 @@
-// CropRule: which boxes of a detector a second model gets: `then:` of a task, and `--then` (docs/guides/second-model.md). A
+// CropRule: which boxes of a detector a second model gets: `then:` of a task, and `--then` (docs/guides/cameras.md). A
 // value.
 #pragma once
 

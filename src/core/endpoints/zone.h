@@ -1,4 +1,4 @@
-// Zone: a named polygon in a camera's image, as `zones:` of a task or `--zone` gives it (docs/guides/zones.md). A value; the
+// Zone: a named polygon in a camera's image, as `zones:` of a task or `--zone` gives it (docs/guides/cameras.md). A value; the
 // functions are pure.
 #pragma once
 

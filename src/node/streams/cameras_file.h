@@ -1,4 +1,4 @@
-// The sources of a node, as its operator names them (docs/formats/cameras.md). Callers say the names only.
+// The sources of a node, as its operator names them (docs/guides/cameras.md). Callers say the names only.
 //
 //   door: rtsp://viewer:${DOOR_PASSWORD}@192.0.2.30/stream1
 //   yard: {address: "http://192.0.2.31/video.mjpg", key_frames: true}

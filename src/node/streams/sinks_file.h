@@ -1,4 +1,4 @@
-// The sinks of a node, as its operator names them (docs/formats/cameras.md). Callers send the names only.
+// The sinks of a node, as its operator names them (docs/guides/cameras.md). Callers send the names only.
 //
 //   alarm: {mqtt: "127.0.0.1:1883", topic: "alarm/{task}"}
 //   archive: {file: events.jsonl, classes: [person]}

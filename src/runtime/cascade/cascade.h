@@ -1,4 +1,4 @@
-// Cascade: runs a second model on the crops of a frame's boxes (docs/guides/second-model.md). It never fails: a selected box gets
+// Cascade: runs a second model on the crops of a frame's boxes (docs/guides/cameras.md). It never fails: a selected box gets
 // the second model's result, or the reason why it has none. Thread-safe.
 //
 //   const Cascade cascade(pool, {.crops = {.classes = {"car"}}, .deadline = 300ms, .second = [&] { return plates; }});
