@@ -62,7 +62,7 @@ Status check_private_links(const TaskCaller& caller, const PrivateRoles& roles) 
     if (!is_loopback(address))
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("--private needs --trust to reach {}: its parties need an authority that none of them holds "
-                               "(docs/operate/certificates.md)",
+                               "(docs/operate/security.md)",
                                to_string(address))};
   return {};
 }

@@ -48,7 +48,7 @@ void check_authority(Examination& examination, const std::string& folder) {
   const auto end_of = [](const trust::Certificate& each) { return trust::to_wall_time(*X509_get0_notAfter(each.get())); };
   const trust::Certificate& last = *std::ranges::max_element(*authorities, {}, end_of);
   check_expiry(examination, kThisMachine, "the authority", trust::to_wall_time(*X509_get0_notBefore(last.get())), end_of(last),
-               "create a new authority, and issue all certificates again (docs/operate/certificates.md)");
+               "create a new authority, and issue all certificates again (docs/operate/security.md)");
 }
 
 }  // namespace

@@ -45,7 +45,7 @@ Status check_can_invite(const std::string& folder, const Cluster& cluster, const
   const bool has_trust = has(folder, kCoordinatorTrust);
   if (own_node_in(cluster, settings) == nullptr || (!has_trust && cluster.nodes.size() > 1))
     return Error{ErrorCode::kInvalidArgument,
-                 "this site's nodes were set up by hand; add another in the same way (docs/operate/certificates.md)"};
+                 "this site's nodes were set up by hand; add another in the same way (docs/operate/security.md)"};
   if (!has_trust && is_running(folder))
     return Error{ErrorCode::kInvalidArgument,
                  "this site runs without certificates: stop it, repeat this command, and start it again"};

@@ -1,4 +1,4 @@
-// Moves the secrets of addresses into environment variables, so that files can name the addresses (docs/formats/addresses.md).
+// Moves the secrets of addresses into environment variables, so that files can name the addresses (docs/operate/security.md).
 #pragma once
 
 #include <string>

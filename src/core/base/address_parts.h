@@ -15,7 +15,7 @@ struct AddressParts {
   std::string_view rest;         // host, port and path; everything if there is no scheme
 };
 // Follows RFC 3986, except where an '@' behind the first '/', '?' or '#' evidently ends a password: what stands before it is no
-// HOST:PORT, or what follows it is an IP address or has a port. docs/formats/addresses.md has examples.
+// HOST:PORT, or what follows it is an IP address or has a port. docs/operate/security.md has examples.
 AddressParts address_parts(std::string_view address);
 
 // The scheme in lower case and without "://"; empty if there is none.

@@ -1,5 +1,5 @@
 // ${NAME} in the address of a camera, a broker or an HTTP server stands for a variable of the environment, so that files and
-// command lines need not contain passwords (docs/formats/addresses.md).
+// command lines need not contain passwords (docs/operate/security.md).
 //
 // Addresses are stored, compared and shown as written. Only the code that opens the connection expands one; parsers never do,
 // since they also read what remote callers submit.

@@ -1,4 +1,4 @@
-// Which names a certificate is valid for (docs/operate/certificates.md#one-certificate-for-many-nodes).
+// Which names a certificate is valid for (docs/operate/security.md#one-certificate-for-many-nodes).
 #pragma once
 
 #include <string_view>
