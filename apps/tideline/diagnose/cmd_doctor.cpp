@@ -195,7 +195,7 @@ void add_doctor_command(CLI::App& app, Context& context) {
   add_trust_option(*command, context);
   add_output_option(*command, context);
   command->footer(
-      "Checks reachability, versions, clocks, certificates, disk space and link speeds (docs/reference/doctor.md).\n"
+      "Checks reachability, versions, clocks, certificates, disk space and link speeds (docs/operate/troubleshooting.md).\n"
       "Of a site or a fleet, it also checks models, sources and sinks.\n"
       "The exit code is 6 when authentication fails, 5 when something is unreachable, and 8 when another check fails.\n"
       "Examples:\n"

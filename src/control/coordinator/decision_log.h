@@ -1,4 +1,4 @@
-// What a coordinator says about its decisions (docs/operate/troubleshooting.md). Thread-safe.
+// What a coordinator says about its decisions (docs/internals/supervision.md). Thread-safe.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
 // Checks a running cluster against its file: reachability, versions, clocks, certificates, disks, settings and links. It changes
-// nothing on the nodes. docs/reference/doctor.md lists the checks and their thresholds. Stateless; thread-safe.
+// nothing on the nodes. docs/internals/formats/other-output.md lists the checks and their thresholds. Stateless; thread-safe.
 //
 //   TIDELINE_TRY(const doctor::Report report, doctor::examine(cluster, {.access = access}, control));
 //   for (const doctor::Finding& finding : report.findings) fmt::print("{}: {}\n", finding.message, finding.fix);
