@@ -1,4 +1,4 @@
-# One machine with two processors: a node for each, joined by loopback (docs/operate/accelerators.md).
+# One machine with two processors: a node for each, joined by loopback (docs/guides/clusters.md).
 # `openvino` alone is the CPU, so that this runs anywhere; write openvino:GPU, openvino:NPU, webgpu or cuda for a real one.
 version: 2
 source: cpu

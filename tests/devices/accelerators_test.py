@@ -33,7 +33,7 @@ class Accelerators(DeviceTest):
 
     def test_the_example_divides_one_model_over_two_processors(self):
         (self.folder / "examples/clusters").mkdir(parents=True)
-        page = (ROOT / "docs/operate/accelerators.md").read_text()
+        page = (ROOT / "docs/guides/clusters.md").read_text()
         cluster, options = re.search(r"^tideline local run (\S+) model.onnx (.*) --verify$", page, re.M).groups()
         (self.folder / cluster).write_text((ROOT / cluster).read_text())
         run = self.json("local", "run", cluster, *MODEL, *options.split(), *RUN)

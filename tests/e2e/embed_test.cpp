@@ -62,7 +62,7 @@ TEST_F(EmbedTest, AnInstalledFolderRunsWhereItIsCopiedAndCanBeBuiltUpon) {
   const std::string pages = moved + "/share/doc/tideline/";
   const std::string help = shell("env -i " + binary_ + " --help-all") + shell("env -i " + binary_ + " plan --help");
   const std::set<std::string> named = matches(help, R"((docs|examples)/[\w/-]+\.(md|json|yaml))");
-  EXPECT_THAT(named, testing::IsSupersetOf({"docs/formats/cluster.md", "examples/tables/alexnet.json"}));
+  EXPECT_THAT(named, testing::IsSupersetOf({"docs/guides/clusters.md", "examples/tables/alexnet.json"}));
   for (const std::string& page : named) EXPECT_TRUE(std::filesystem::exists(pages + page)) << page;
   EXPECT_THAT(help, HasSubstr("docs/ and examples/ are in " + moved + "/share/doc/tideline"));
   EXPECT_THAT(run("plan").err, HasSubstr("docs/ and examples/ are in " + moved + "/share/doc/tideline"));

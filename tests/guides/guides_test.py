@@ -68,9 +68,9 @@ class Guides(unittest.TestCase):
         self.assert_person(json.loads(self.command("^curl").stdout.read_text())["result"]["boxes"])
 
     def test_remote_server_files_parse(self):
-        """The model is read after both files, so its absence is the first error. tests/nat runs such a site."""
+        """The page's last cluster is the remote one. The model is read after both files, so its absence is the first error."""
         self.reader.install()
-        for language, body in code_blocks("docs/guides/remote-server.md"):
+        for language, body in code_blocks("docs/guides/clusters.md"):
             if language == "yaml":
                 (self.folder / body.split()[1]).write_text(body.replace("server.example.org", "127.0.0.2"))
         self.reader.run("(tideline fleet plan fleet.yaml 2>&1 || true) | grep 'detector.*No such file'")

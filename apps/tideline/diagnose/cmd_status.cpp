@@ -339,7 +339,7 @@ Status show(const StatusArguments& arguments, Context& context) {
 void add_status_command(CLI::App& app, Context& context) {
   auto* command = app.add_subcommand("status", "Show the state of a cluster's nodes and measure its links");
   const auto arguments = std::make_shared<StatusArguments>();
-  command->add_option("cluster", arguments->cluster, "Cluster file (docs/formats/cluster.md)")->required()->type_name("FILE");
+  command->add_option("cluster", arguments->cluster, "Cluster file (docs/guides/clusters.md)")->required()->type_name("FILE");
   command->add_flag("--links", arguments->links,
                     "Measure every link and compare it with the cluster file; sends up to 16 MB at a time over each link");
   command

@@ -208,7 +208,7 @@ Status plan(Context& context, const CLI::App& command, const Options& options) {
   const bool is_table = !options.table.empty();
   const bool has_model = !options.inputs.model.model.empty() || !options.inputs.profiles.empty() || !options.cluster.empty();
   if (!is_table && !has_model)
-    CLI::refuse("MODEL", "give a MODEL and its --cluster FILE (docs/formats/cluster.md), or a --table");
+    CLI::refuse("MODEL", "give a MODEL and its --cluster FILE (docs/guides/clusters.md), or a --table");
   if (is_table && has_model) CLI::refuse("--table", "plan either a MODEL or a --table, not both");
   if (is_table && choice.question.tolerance)
     CLI::refuse("--tolerance", "needs a MODEL: a table states the accuracy loss of its own codecs");
@@ -244,7 +244,7 @@ void add_plan_command(CLI::App& app, Context& context) {
   command->get_option("model")->required(false);
   command
       ->add_option("--cluster", options->cluster,
-                   "Cluster file with the nodes and links (docs/formats/cluster.md); default: this machine")
+                   "Cluster file with the nodes and links (docs/guides/clusters.md); default: this machine")
       ->type_name("FILE");
   add_two_machine_options(*command, options->machines);
   options->entry = kAtPlan;

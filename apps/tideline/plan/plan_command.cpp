@@ -118,7 +118,7 @@ void print_run_command(const Context& context, const CLI::App& command, const Pl
     line.add("--exit", answer.plan.exit.value_or(""));
     line.repeat({"--max-loss", "--following"});
   }
-  fmt::print("\nRun it{}:\n{}{}\n", lacks_cluster ? ", with both machines in cluster.yaml (docs/formats/cluster.md)" : "",
+  fmt::print("\nRun it{}:\n{}{}\n", lacks_cluster ? ", with both machines in cluster.yaml (docs/guides/clusters.md)" : "",
              context.output == Output::kMarkdown ? "\n    " : "  ", line.text());
 }
 

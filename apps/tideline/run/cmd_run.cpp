@@ -15,7 +15,7 @@ void add_run_command(CLI::App& app, Context& context) {
   command->add_option("cluster-file", *beside, "Cluster file, as an alternative to --cluster")->type_name("CLUSTER");
   command
       ->add_option("--cluster", arguments->cluster,
-                   "Cluster file (docs/formats/cluster.md); without one the model runs in this process")
+                   "Cluster file (docs/guides/clusters.md); without one the model runs in this process")
       ->type_name("FILE");
   add_run_options(*command, *arguments);
   arguments->profile_source = ProfileSource::kNodeQuickly;

@@ -264,7 +264,7 @@ Result<Site> site_of(const std::vector<std::string>& sources, const std::vector<
 
 std::string cluster_yaml(const Site& site, const std::string& address) {
   return fmt::format(
-      "# `tideline fleet invite` adds machines here; docs/formats/cluster.md describes the keys.\n"
+      "# `tideline fleet invite` adds machines here; docs/guides/clusters.md describes the keys.\n"
       "# While the first node has this address, the coordinator starts it, on any free port.\n"
       "version: 2\n"
       "nodes:\n"

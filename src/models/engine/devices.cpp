@@ -73,7 +73,7 @@ Result<std::unique_ptr<Engine>> start_device(const EngineOptions& options, const
   if (const Status trial = run_trial_model(*engine); !trial)
     return unusable_device(fmt::format("a trial model failed with {}: {}", engine->version(), trial.error().message),
                            device.kind == Device::Kind::kCuda
-                               ? "check the GPU's compute capability (docs/operate/accelerators.md), and update its driver"
+                               ? "check the GPU's compute capability (docs/guides/clusters.md), and update its driver"
                                : "update the device's driver");
   return engine;
 }

@@ -17,7 +17,7 @@ namespace tideline {
 
 struct PlanQuery {
   std::string table = {};                  // docs/internals/formats/table.md; or
-  std::string cluster = {};                // docs/formats/cluster.md, with
+  std::string cluster = {};                // docs/guides/clusters.md, with
   std::string model = {};                  // an .onnx file, which may stay empty where profiles say all,
   std::string config = {};                 // its model.yaml
   std::vector<std::string> profiles = {};  // and FILE for every node, or NODE=FILE; else kept ones, or measured here

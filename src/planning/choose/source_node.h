@@ -1,5 +1,5 @@
 // The node at which the requests of one model start, so that one cluster file serves all gateways
-// (docs/formats/cluster.md#the-source). Thread-safe; contacts no node and resolves no name.
+// (docs/guides/clusters.md#the-source). Thread-safe; contacts no node and resolves no name.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Cluster: the nodes and links of cluster.yaml (docs/formats/cluster.md). A value.
+// Cluster: the nodes and links of cluster.yaml (docs/guides/clusters.md). A value.
 //
 //   version: 2
 //   nodes:
