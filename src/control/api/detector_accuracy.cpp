@@ -63,7 +63,7 @@ Result<DetectorAccuracy> measure_detector(const ModelArguments& model, const Tas
       static_cast<double>(std::ranges::count_if(measured.classes, [](const auto& one) { return one.labelled > 0; }));
   if (judged == 0)
     return Error{ErrorCode::kInvalidArgument,
-                 "boxes: no image has a NAME.txt with boxes, beside it or in `labels` (docs/formats/data.md)"};
+                 "boxes: no image has a NAME.txt with boxes, beside it or in `labels` (docs/formats/job.md)"};
   for (const auto& one : measured.classes) {
     measured.map50 += one.ap50 / judged;
     measured.map += one.ap / judged;

@@ -1,4 +1,4 @@
-// Runs a detector on a folder of labelled images (docs/formats/data.md#boxes).
+// Runs a detector on a folder of labelled images (docs/formats/job.md#boxes).
 #pragma once
 
 #include <cstddef>

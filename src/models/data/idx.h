@@ -1,5 +1,5 @@
 // IDX files, as MNIST and what followed it come in: one array of bytes, most significant byte first in its head, often gzipped.
-// docs/formats/data.md says what is accepted.
+// docs/formats/job.md says what is accepted.
 //
 // Pure; thread-safe.
 #pragma once

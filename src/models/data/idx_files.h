@@ -9,7 +9,7 @@ namespace tideline::train {
 
 enum class IdxPart : std::uint8_t { kImages, kLabels };
 
-// Every path at which this part of `idx:PREFIX` may lie, the usual one first (docs/formats/data.md). `prefix` may also be the
+// Every path at which this part of `idx:PREFIX` may lie, the usual one first (docs/formats/job.md). `prefix` may also be the
 // whole name of either file. Pure.
 std::vector<std::string> idx_paths(const std::string& prefix, IdxPart part);
 

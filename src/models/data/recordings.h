@@ -1,4 +1,4 @@
-// Data sets from recordings of sensors: "csv:FOLDER" or "csv:FILE" (docs/formats/data.md#recordings). Windows are parsed, cut and
+// Data sets from recordings of sensors: "csv:FOLDER" or "csv:FILE" (docs/formats/job.md#recordings). Windows are parsed, cut and
 // normalised by the code that serves the model, so none spans two files, two sensors or a gap. Thread-safe.
 //
 //   TIDELINE_TRY(const DataSet data, read_recordings("csv:walks", {.input = section, .label = "activity"}, {}, classes, input));

@@ -1,4 +1,4 @@
-// The accuracy of a detector against labelled boxes, as COCO measures it (docs/formats/data.md#boxes). Not thread-safe.
+// The accuracy of a detector against labelled boxes, as COCO measures it (docs/formats/job.md#boxes). Not thread-safe.
 #pragma once
 
 #include <cstddef>
