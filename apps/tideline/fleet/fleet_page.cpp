@@ -97,7 +97,7 @@ Status check_credentials_apply(const PageArguments& arguments, const fleet::Flee
       std::ranges::none_of(fleet.tasks, [](const fleet::FleetTask& task) { return task.frames.listens(); }))
     return Error{ErrorCode::kInvalidArgument,
                  "--api-key-file is for tasks that listen for pictures or readings, and there is none. The dashboard takes its "
-                 "generated key or --login-file (docs/operate/dashboard.md#keys-logins-and-https)"};
+                 "generated key or --login-file (docs/operate/security.md#keys-logins-and-https)"};
   return {};
 }
 

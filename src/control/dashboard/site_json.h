@@ -1,4 +1,4 @@
-// A site at one moment as one JSON document (docs/operate/dashboard.md has its keys): what the page shows, and what scripts may
+// A site at one moment as one JSON document (docs/internals/formats/dashboard-state.md): what the page shows, and what scripts may
 // read. No value of an object is null: a key that has nothing to say is not there, so that a merge patch says what has changed.
 // Pure.
 #pragma once

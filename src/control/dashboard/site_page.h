@@ -1,5 +1,5 @@
 // SitePage: one page for a site: a map, tasks beside their promises, the newest answers, events, and what if. A small HTTP server
-// (docs/operate/dashboard.md): the page's own files, the state as one JSON document, and what changes in it as server-sent
+// (docs/operate/service.md): the page's own files, the state as one JSON document, and what changes in it as server-sent
 // events. What is sent is made once for all open pages, and not at all while none is open.
 //
 // Thread-safe.

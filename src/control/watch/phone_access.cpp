@@ -31,7 +31,7 @@ void describe_address(const std::string& folder, Address address, bool has_own_c
   notes.push_back(
       fmt::format("the browser will warn that it does not know the certificate, because the site has issued it itself. "
                   "Continue on a network that you trust, or first install {}/authority.pem on the phone "
-                  "(docs/operate/dashboard.md#on-a-phone)",
+                  "(docs/operate/service.md#on-a-phone)",
                   printable(site::path_in(folder, site::kAuthorityFolder), 400)));
   if (is_everywhere)
     notes.push_back(fmt::format("on this machine, http://127.0.0.1:{}/ opens without that warning", address.port));

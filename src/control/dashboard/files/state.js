@@ -1,4 +1,4 @@
-// The site as the server tells it (docs/operate/dashboard.md): one document, and then what changes in it.
+// The site as the server tells it (docs/operate/service.md): one document, and then what changes in it.
 
 /**
  * @typedef {{expiry_ms: number, expires_soon: boolean}} Certificate
