@@ -139,9 +139,7 @@ Status place_application(const Context& context, PlaceArguments arguments) {
 void add_place_command(CLI::App& app, Context& context) {
   CLI::App& command = *app.add_subcommand("place", "Place a graph of stream operators on the nodes of a cluster");
   const auto arguments = std::make_shared<PlaceArguments>();
-  command.add_option("APP", arguments->application, "Application file (docs/guides/parallel.md)")
-      ->required()
-      ->type_name("FILE");
+  command.add_option("APP", arguments->application, "Application file (docs/guides/parallel.md)")->required()->type_name("FILE");
   command.add_option("CLUSTER", arguments->cluster, "Cluster file")->required()->type_name("FILE");
   command
       .add_option("--objective", arguments->objective,

@@ -1,6 +1,6 @@
-// A site at one moment as one JSON document (docs/internals/formats/dashboard-state.md): what the page shows, and what scripts may
-// read. No value of an object is null: a key that has nothing to say is not there, so that a merge patch says what has changed.
-// Pure.
+// A site at one moment as one JSON document (docs/internals/formats/dashboard-state.md): what the page shows, and what scripts
+// may read. No value of an object is null: a key that has nothing to say is not there, so that a merge patch says what has
+// changed. Pure.
 #pragma once
 
 #include <cstdint>

@@ -14,9 +14,7 @@
 namespace tideline {
 namespace {
 
-Error bad_roles(const std::string& reason) {
-  return {ErrorCode::kInvalidArgument, reason + " (docs/guides/privacy.md#deploy)"};
-}
+Error bad_roles(const std::string& reason) { return {ErrorCode::kInvalidArgument, reason + " (docs/guides/privacy.md#deploy)"}; }
 
 Result<Link> link_between(const Cluster& cluster, const std::string& from, const std::string& to) {
   for (const Link& link : cluster.links)
