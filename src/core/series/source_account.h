@@ -1,4 +1,4 @@
-// What became of the frames or windows of a source (docs/operate/inputs.md#the-account). A value.
+// What became of the frames or windows of a source (docs/guides/sensors.md#outages-and-restarts). A value.
 #pragma once
 
 #include <array>

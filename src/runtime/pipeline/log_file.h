@@ -1,4 +1,4 @@
-// LogFile: the file of an input spool, to which entries are only appended (docs/internals/inputs.md). An entry survives a crash
+// LogFile: the file of an input spool, to which entries are only appended (docs/internals/readings.md). An entry survives a crash
 // of the process once append() has returned. The file is locked while it is open. Not thread-safe.
 //
 // Error codes say what to do:

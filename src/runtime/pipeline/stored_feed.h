@@ -1,4 +1,4 @@
-// StoredFeed: a QueueFeed that continues after a restart (docs/internals/inputs.md). It takes no input before it is opened, so
+// StoredFeed: a QueueFeed that continues after a restart (docs/internals/readings.md). It takes no input before it is opened, so
 // that an edit can prepare it beside the feed that it may replace. Thread-safe.
 #pragma once
 
