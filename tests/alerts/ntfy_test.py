@@ -17,7 +17,7 @@ sys.path.insert(0, str(ROOT / "tests/guides"))
 import reader_files
 from reader import Reader, code_blocks
 
-GUIDE = "docs/guides/phone-alerts.md"
+GUIDE = "docs/guides/alerts.md"
 SERVER = "192.0.2.50:8080"
 
 
@@ -57,12 +57,12 @@ class Ntfy(Case):
         Image.fromarray(pixels).save(self.reader.folder / "photo.jpg", quality=95)
 
     def test_the_guide(self):
-        self.reader.follow(GUIDE)
+        self.reader.follow(GUIDE, section="Alerts on a phone")
         (message,) = self.messages("door")
         self.assertRegex(message["message"], r"^clip: person appeared at \d\d:\d\d$")
         self.assertEqual(self.picture(message).size, reader_files.PHOTO_SIZE)
 
-        night = next(body for language, body in code_blocks(GUIDE) if language == "yaml")
+        night = next(body for language, body in code_blocks(GUIDE) if language == "yaml" and "hours:" in body)
         (sink,) = yaml.safe_load(self.reader.localise(night))["events"]
         # Only a fleet's sink can name tasks.
         self.assertEqual(sink.pop("tasks"), ["door"])

@@ -22,13 +22,13 @@ from reader import PROGRAMS, Reader, code_blocks
 
 FIRST_MODEL = "docs/start/first-model.md"
 FIRST_CAMERA = "docs/start/first-camera.md"
-MQTT = "docs/guides/events-and-mqtt.md"
+ALERTS = "docs/guides/alerts.md"
 RECORDERS = "docs/guides/recorders.md"
 SITES = "docs/guides/sites.md"
 FLEETS = "docs/guides/fleets.md"
 SHARE_A_SERVER = "docs/start/share-a-server.md"
 NEED_TRAINING = {"docs/guides/training.md", "docs/guides/privacy.md"}
-TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, MQTT, RECORDERS, SHARE_A_SERVER}
+TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, ALERTS, RECORDERS, SHARE_A_SERVER}
 REAL_FILES = ("YOLOX_NANO", "ROOM_SCENE", "SITE_SCENE")
 is_recording = False
 
@@ -119,7 +119,7 @@ class Guides(unittest.TestCase):
                 self.reader.wait_for("an alert", self.command("^mosquitto_sub .*alerts/").lines)
                 self.reader.wait_for("a snapshot", lambda: list(self.folder.glob("snapshots/*.jpg")))
 
-        self.reader.follow(MQTT, after)
+        self.reader.follow(ALERTS, after, section="Events and MQTT")
         # The person never leaves, so there is one alert, which may be delivered more than once.
         alerts = [json.loads(line) for line in self.command("^mosquitto_sub .*alerts/").lines()]
         self.assertEqual(len({alert["id"] for alert in alerts}), 1)

@@ -125,10 +125,11 @@ class Reader(contextlib.ExitStack):
         output = output.replace(self.camera, CAMERA) if self.camera else output
         return output.replace(self.network, "192.0.2.").replace(f"{self.folder}/", "")
 
-    def follow(self, page, after=lambda command: None, only_recorded=False):
-        """Calls `after` with each command, once that has finished or is ready."""
+    def follow(self, page, after=lambda command: None, only_recorded=False, section=None):
+        """Calls `after` with each command, once that has finished or is ready. `section` selects one by its title."""
         text, recorded = (ROOT / page).read_text(), []
-        for block in transcripts.blocks(text):
+        begin, end = transcripts.section_span(text, section) if section else (0, len(text))
+        for block in [block for block in transcripts.blocks(text) if begin <= block.span[0] < end]:
             if name := re.match(r"# ([\w-]+\.(?:yaml|py))\n", block.body):
                 (self.folder / name[1]).write_text(self.localise(block.body))
             elif block.options is not None:

@@ -79,6 +79,14 @@ def blocks(text):
     return found
 
 
+def section_span(text, title):
+    """Returns where the section `## title` begins and ends."""
+    match = re.search(rf"^## {re.escape(title)}\n.*?(?=^## |\Z)", text, re.M | re.S)
+    if not match:
+        raise AssertionError(f"the page has no section {title!r}")
+    return match.span()
+
+
 def fold(line):
     """Breaks a line of JSON between keys. Continuation lines begin with a space."""
     lines = [""]

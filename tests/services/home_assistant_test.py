@@ -61,7 +61,7 @@ class HomeAssistant(unittest.TestCase):
         threading.Thread(target=self.cameras.serve_forever, daemon=True).start()
         self.addCleanup(self.cameras.shutdown)
 
-        (automation,) = (yaml.safe_load(body) for _, body in code_blocks("docs/guides/events-and-mqtt.md")
+        (automation,) = (yaml.safe_load(body) for _, body in code_blocks("docs/guides/alerts.md")
                          if body.startswith("triggers:"))
         (reader.folder / "hass").mkdir()
         (reader.folder / "hass/configuration.yaml").write_text(yaml.safe_dump({"automation": [automation]}))

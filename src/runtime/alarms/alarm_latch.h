@@ -1,4 +1,4 @@
-// AlarmLatch: turns the results of one sensor into alarms that start once and end once (docs/reference/alarms.md). A value.
+// AlarmLatch: turns the results of one sensor into alarms that start once and end once (docs/guides/alerts.md). A value.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Alarms as events carry them (docs/reference/alarms.md). runtime/alarms makes them. Values.
+// Alarms as events carry them (docs/guides/alerts.md). runtime/alarms makes them. Values.
 #pragma once
 
 #include <array>

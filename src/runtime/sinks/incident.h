@@ -1,4 +1,4 @@
-// Incident: what a person has been told of one sensor's trouble, and what is news (docs/reference/alarms.md#incidents). It takes
+// Incident: what a person has been told of one sensor's trouble, and what is news (docs/guides/alerts.md#incidents). It takes
 // only alarms of values, and follows the times of the events. A value.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The one rule for when a source counts as silent (docs/reference/alarms.md#not-checked). Values.
+// The one rule for when a source counts as silent (docs/guides/alerts.md#not-checked). Values.
 #pragma once
 
 #include <algorithm>
