@@ -2,8 +2,8 @@
 """The README and the tutorials work as written, and each page shows what its commands print.
 
 reader.py states what is substituted. With --record, the commands plan with measured times and their output is written into the
-pages, which are then checked. Record on an idle machine, with the files of docs/testing.md in the variables of REAL_FILES.
-Further arguments select tests, and the regular expression in PAGES selects pages of Openings.
+pages, which are then checked. Record on an idle machine, with the files of docs/reference/limits.md in the variables of
+REAL_FILES. Further arguments select tests, and the regular expression in PAGES selects pages of Openings.
 """
 import contextlib
 import json

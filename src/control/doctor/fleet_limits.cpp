@@ -10,7 +10,7 @@
 namespace tideline::doctor {
 namespace {
 
-// These allow for a switch, when a task has two plans installed. docs/reference/exit-codes-and-limits.md has them too.
+// These allow for a switch, when a task has two plans installed. docs/reference/limits.md has them too.
 constexpr std::size_t kConnectionsPerSource = 4;
 constexpr std::size_t kNodeFilesPerConnection = 4;
 constexpr std::size_t kCoordinatorFilesPerTask = 3, kCoordinatorFilesPerInput = 3, kCoordinatorFilesPerNode = 5;
