@@ -197,7 +197,7 @@ CLI::App& add_local_command(CLI::App& app, Context& context) {
       ->type_name("FILE");
   run_command
       ->add_option("--trace", run_arguments->trace,
-                   "Replay changes of bandwidth, round trip, load and failures (docs/formats/trace.md)")
+                   "Replay changes of bandwidth, round trip, load and failures (docs/guides/plan-and-run.md)")
       ->type_name("FILE");
   auto* compare = run_command
                       ->add_option("--compare", run_arguments->compare,

@@ -1,4 +1,4 @@
-// Trace: how the links and nodes of an emulated cluster change over time (docs/formats/trace.md). A value.
+// Trace: how the links and nodes of an emulated cluster change over time (docs/guides/plan-and-run.md). A value.
 //
 //   time,target,bandwidth,rtt,load,state
 //   10s,gateway->server,2Mbit/s,80ms,,

@@ -1,5 +1,5 @@
 // Hashes that stay the same when a model is trained again, or loaded with a sample of another size. Plan files store them
-// (docs/formats/plan.md), so their values must never change. Pure.
+// (docs/internals/formats/plan-output.md), so their values must never change. Pure.
 #pragma once
 
 #include <cstdint>

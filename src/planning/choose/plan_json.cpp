@@ -1,5 +1,5 @@
-// PlanAnswer for programs: docs/reference/plan.md has the keys. Those of models, and of tables of either version, are what they
-// always were.
+// PlanAnswer for programs: docs/internals/formats/plan-output.md has the keys. Those of models, and of tables of either version,
+// are what they always were.
 #include <algorithm>
 #include <array>
 

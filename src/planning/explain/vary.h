@@ -77,7 +77,7 @@ std::string summary_of(const Variation& variation);
 bool splits(const VariationPoint& point);
 double best_single(const VariationPoint& point);
 
-// docs/reference/sweep.md; the table is of stretches.
+// docs/internals/formats/plan-output.md; the table is of stretches.
 report::Table variation_table(const Variation& variation);
 std::string variation_csv(const Variation& variation);
 std::string variation_json(const Variation& variation, int indent = 1);

@@ -1,5 +1,5 @@
 // Plan: pure data that says where a request goes and which node runs which blocks on the way. The running nodes make no
-// decisions of their own. A value, saved as *.plan.json (docs/formats/plan.md).
+// decisions of their own. A value, saved as *.plan.json (docs/internals/formats/plan-output.md).
 //
 //   Plan{.planner = "hand", .model_sha256 = ..., .chain_sha256 = ...,
 //        .route = {"camera", "gateway", "server", "gateway", "camera"},

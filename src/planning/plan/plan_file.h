@@ -1,4 +1,5 @@
-// PlanFile: a plan, and what decides whether it also applies to other weights and samples (docs/formats/plan.md). Values.
+// PlanFile: a plan, and what decides whether it also applies to other weights and samples
+// (docs/internals/formats/plan-output.md). Values.
 #pragma once
 
 #include <array>
