@@ -5,7 +5,7 @@ input:
   size: [640, 640]
   resize: letterbox
   pad: 114
-# For a fixed camera: skip frames without motion, and repeat the last result for at most 10 s (docs/guides/gates.md).
+# For a fixed camera: skip frames without motion, and repeat the last result for at most 10 s (docs/guides/less-work.md).
 gates: [{filter: motion}]
 output:
   steps:

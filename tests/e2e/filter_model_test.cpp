@@ -1,6 +1,6 @@
-// Goal: the commands of docs/guides/gates.md lead from a large model to a small one in front of it, which answers easy pictures
-// by itself. Method: the real binaries; pictures of three colours made here; what the small model must decide is worked out from
-// the probabilities that it gives for each picture alone.
+// Goal: the commands of docs/guides/less-work.md lead from a large model to a small one in front of it, which answers easy
+// pictures by itself. Method: the real binaries; pictures of three colours made here; what the small model must decide is worked
+// out from the probabilities that it gives for each picture alone.
 #include <gmock/gmock.h>
 
 #include "picture_training.h"

@@ -95,7 +95,7 @@ std::string compress_footer() {
   return text +
          "Without labels, accuracy is agreement with the original on held-out inputs. If no setting holds --max-loss, the best\n"
          "result is written and the exit code is 4.\n"
-         "JSON output: docs/reference/compress.md\n"
+         "JSON output: docs/internals/formats/other-output.md\n"
          "    ok, usable, out, measure, before and after {file_bytes, flops, time_ms, accuracy}, loss, loss_interval, "
          "outputs,\n"
          "    cut, methods, trials, notes.\n"

@@ -49,7 +49,7 @@ std::vector<CodecLadder> codec_ladders() {
 }
 
 // The smallest code that a bottleneck has reached, in bytes for each pixel of the model's input: 0.7 kB for SSDLite, at only 90 %
-// agreement (docs/internals/model-compression/bottleneck.md).
+// agreement (docs/internals/model-compression.md).
 constexpr double kBottleneckBytesMin = 0.0078;
 // A link that has this many times an option's mean bytes also carries its busy moments.
 constexpr double kAmpleLinkFactor = 2;

@@ -22,7 +22,7 @@ inline constexpr std::uint32_t kMaxAgeLimitMs = 30U * 24 * 3600 * 1000;
 
 // Motion detection by region divides a frame into a grid with this many cells on each side (models/gates/motion.h).
 inline constexpr std::uint32_t kMotionGridSide = 64;
-// Its defaults; docs/guides/gates.md has what they detect.
+// Its defaults; docs/guides/less-work.md has what they detect.
 inline constexpr std::uint16_t kMotionCellsDefault = 3;
 inline constexpr std::uint8_t kMotionThresholdDefault = 6;
 

@@ -1,5 +1,5 @@
 // PictureGates: the rule by which a frame gets the result of an earlier frame: a motion filter and a picture cache, with their
-// maximum ages (docs/guides/gates.md). runtime/gating/source_gates.h applies it. Not thread-safe, but a SharedResult is.
+// maximum ages (docs/guides/less-work.md). runtime/gating/source_gates.h applies it. Not thread-safe, but a SharedResult is.
 //
 //   const PictureGates::Decision decision = gates.decide(look, std::chrono::steady_clock::now());
 //   if (decision.is_hit()) return decision.known->wait(cancel);

@@ -1,4 +1,4 @@
-// The gates of model.yaml: what may answer a request before the whole model has run. docs/guides/gates.md has the rules.
+// The gates of model.yaml: what may answer a request before the whole model has run. docs/guides/less-work.md has the rules.
 //
 //   gates:
 //     - {exit: exit1, entropy: 0.5}

@@ -1,4 +1,4 @@
-// CacheSharing: which shared caches a node's operator allows, and for whom (docs/guides/gates.md). A value.
+// CacheSharing: which shared caches a node's operator allows, and for whom (docs/guides/less-work.md). A value.
 #pragma once
 
 #include <map>

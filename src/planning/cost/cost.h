@@ -26,8 +26,8 @@
 // wanted at another node travels there, and the receipt that goes home from there counts like that word. So latency is the time
 // until the source knows that the answer is where it is wanted.
 //
-// Where requests may leave early (docs/guides/gates.md; Profile::gates), the bill is the mean over all requests: those that leave
-// at each gate, with the way home from there, and those that leave nowhere, each with its share. Stages and hops are of the
+// Where requests may leave early (docs/guides/less-work.md; Profile::gates), the bill is the mean over all requests: those that
+// leave at each gate, with the way home from there, and those that leave nowhere, each with its share. Stages and hops are of the
 // latter.
 //
 // Not modelled: waiting behind other requests.

@@ -97,7 +97,7 @@ struct ExitProfile {
   bool operator==(const ExitProfile&) const = default;
 };
 
-// An exit by which some requests leave, each as its answer says (docs/guides/gates.md), as planners count it:
+// An exit by which some requests leave, each as its answer says (docs/guides/less-work.md), as planners count it:
 // planning/profile/gates.h.
 struct GateProfile {
   std::string exit;

@@ -1,4 +1,4 @@
-// Which gate a result comes from (docs/guides/gates.md). Pure; thread-safe.
+// Which gate a result comes from (docs/guides/less-work.md). Pure; thread-safe.
 #pragma once
 
 #include <cstddef>

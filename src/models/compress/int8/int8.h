@@ -1,5 +1,5 @@
 // The method `int8`: calibrated 8-bit quantisation in QDQ form, without training. Its levels leave fewer and fewer of the most
-// sensitive layers in float. docs/internals/model-compression/int8.md.
+// sensitive layers in float. docs/internals/model-compression.md.
 #pragma once
 
 #include "models/compress/method.h"

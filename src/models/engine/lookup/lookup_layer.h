@@ -1,5 +1,5 @@
 // LookupLayer: a fully connected layer on product-quantised weights, which it never expands
-// (docs/internals/model-compression/q-cnn.md). A table holds the inner products of the input's subvectors with all codewords, and
+// (docs/internals/model-compression.md). A table holds the inner products of the input's subvectors with all codewords, and
 // each output sums the entries that its codes name. Constant once it is made.
 #pragma once
 

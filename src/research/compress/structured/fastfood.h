@@ -1,4 +1,4 @@
-// The method `fastfood`: the adaptive Fastfood transform of Deep Fried Convnets (docs/internals/model-compression/fastfood.md).
+// The method `fastfood`: the adaptive Fastfood transform of Deep Fried Convnets (docs/internals/model-compression.md).
 #pragma once
 
 #include "models/compress/method.h"

@@ -1,4 +1,4 @@
-// The method `hash`: HashedNets (docs/internals/model-compression/hash.md).
+// The method `hash`: HashedNets (docs/internals/model-compression.md).
 #pragma once
 
 #include "models/compress/method.h"

@@ -1,4 +1,4 @@
-// The method `q-cnn`: product quantisation with error correction (docs/internals/model-compression/q-cnn.md).
+// The method `q-cnn`: product quantisation with error correction (docs/internals/model-compression.md).
 #pragma once
 
 #include <span>

@@ -1,4 +1,4 @@
-// The method `xnor`: binary weights and inputs, with retraining. docs/internals/model-compression/xnor.md.
+// The method `xnor`: binary weights and inputs, with retraining. docs/internals/model-compression.md.
 #pragma once
 
 #include "models/compress/method.h"
