@@ -1,4 +1,4 @@
-// A fleet's Prometheus metrics (docs/reference/metrics.md). Labels are the names of its current tasks, nodes, links and sinks.
+// A fleet's Prometheus metrics (docs/reference/apis.md). Labels are the names of its current tasks, nodes, links and sinks.
 // Pure.
 #pragma once
 

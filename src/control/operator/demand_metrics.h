@@ -1,4 +1,4 @@
-// The metrics by which an autoscaler sizes the cloud tier (docs/reference/metrics.md). Pure.
+// The metrics by which an autoscaler sizes the cloud tier (docs/reference/apis.md). Pure.
 #pragma once
 
 #include "control/coordinator/fleet_view.h"

@@ -60,7 +60,7 @@ class Table {
 };
 
 // One field of a csv line, quoted where it must be. Text that a spreadsheet would take for a formula gets an apostrophe in front
-// (docs/formats/csv.md); numbers stay as they are.
+// (docs/reference/apis.md); numbers stay as they are.
 std::string csv_field(std::string_view text);
 
 }  // namespace tideline::report

@@ -1,4 +1,4 @@
-// A node's Prometheus metrics (docs/reference/metrics.md). No label comes from a caller, so the number of series is fixed.
+// A node's Prometheus metrics (docs/reference/apis.md). No label comes from a caller, so the number of series is fixed.
 #pragma once
 
 #include <atomic>
