@@ -1,5 +1,5 @@
 // FolderEdit: changes of a folder's files, which are staged in a hidden folder and take effect together or not at all
-// (docs/internals/layers/control.md). Only one edit of a folder is open at a time. Not thread-safe.
+// (docs/internals/decisions.md). Only one edit of a folder is open at a time. Not thread-safe.
 //
 //   TIDELINE_TRY(const auto edit, FolderEdit::begin("home"));
 //   TIDELINE_CHECK_OK(edit->write("fleet.yaml", text));

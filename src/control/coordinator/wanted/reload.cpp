@@ -1,4 +1,4 @@
-// Applies an edited fleet to a running coordinator (docs/internals/layers/control.md). Everything that can fail comes first, and
+// Applies an edited fleet to a running coordinator (docs/internals/decisions.md). Everything that can fail comes first, and
 // changes nothing. A task that the edit does not affect keeps its runner, its feed and its streams.
 #include <algorithm>
 #include <utility>
