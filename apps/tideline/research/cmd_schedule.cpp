@@ -517,7 +517,7 @@ void add_schedule_command(CLI::App& app, Context& context) {
   auto options = std::make_shared<ScheduleOptions>();
   CLI::App& command =
       *app.add_subcommand("schedule", "Schedule many tasks on many edge servers: admission, split depth and optimality bound");
-  command.add_option("FILE", options->file, "An instance (docs/internals/formats/instance.md)");
+  command.add_option("FILE", options->file, "An instance (docs/internals/scheduling.md)");
   command.add_option("--policy", options->policy, "Scheduling policy; see the list below")->capture_default_str();
   command.add_option("--seed", options->seed, "Random seed")->capture_default_str();
   command.add_option("--time-limit", options->time_limit_s, "Time limit for search policies, in seconds")
@@ -528,8 +528,8 @@ void add_schedule_command(CLI::App& app, Context& context) {
   command.add_flag("--bound", options->bound, "Compute an upper bound also for a policy that gives none");
   command
       .add_option("--model", options->model,
-                  "Latency model: paper; extended, which adds compute time and raw uploads (docs/internals/extended.md); or "
-                  "queueing, which also adds queueing delay (docs/internals/queueing.md)")
+                  "Latency model: paper; extended, which adds compute time and raw uploads (docs/internals/scheduling.md); or "
+                  "queueing, which also adds queueing delay (docs/internals/scheduling.md)")
       ->check(CLI::IsMember({"paper", "extended", "queueing"}))
       ->type_name("paper|extended|queueing");
   command
@@ -555,8 +555,7 @@ void add_schedule_command(CLI::App& app, Context& context) {
       .add_option("--history", options->history, "For online policies: an instance with tasks seen before on the same servers")
       ->type_name("FILE");
   command
-      .add_option("--events", options->events,
-                  "For online policies: task arrivals and departures (docs/internals/formats/simulation-events.md)")
+      .add_option("--events", options->events, "For online policies: task arrivals and departures (docs/internals/scheduling.md)")
       ->type_name("FILE");
   command
       .add_option("--horizon", options->horizon,

@@ -240,7 +240,7 @@ void add_simulate_command(CLI::App& app, Context& context) {
   auto options = std::make_shared<SimulateArguments>();
   CLI::App& command =
       *app.add_subcommand("simulate", "Simulate a schedule in virtual time to get each task's latency, including queueing");
-  command.add_option("FILE", options->file, "The instance (docs/internals/formats/instance.md)")->required();
+  command.add_option("FILE", options->file, "The instance (docs/internals/scheduling.md)")->required();
   command.add_option("--schedule", options->schedule, "A result of tideline schedule for it (--out)")
       ->type_name("RESULT")
       ->required();

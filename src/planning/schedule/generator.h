@@ -1,5 +1,5 @@
 // Random instances of the many-tasks problem, by kind. The papers give neither r, l, V nor the placement, so every kind
-// is a stated reading (docs/internals/li2018.md); `c2` is the calibrated one. Deterministic: the same options give the same
+// is a stated reading (docs/internals/scheduling.md); `c2` is the calibrated one. Deterministic: the same options give the same
 // instance on every platform. Nested: with more servers the first ones keep their bandwidth, with more tasks the first ones
 // stay as they are. Pure functions; thread-safe.
 //

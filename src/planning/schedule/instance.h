@@ -8,7 +8,7 @@
 //   compute        d_ij * l_k         GFLOP/s of  c_i          (constraint (c))
 // on each of its servers. The objective is the number of deployed tasks.
 //
-// Values. Sparse: a million tasks on 25 servers each take 400 MB. The file format is docs/internals/formats/instance.md.
+// Values. Sparse: a million tasks on 25 servers each take 400 MB. The file format is docs/internals/scheduling.md.
 #pragma once
 
 #include <cstdint>
@@ -111,7 +111,7 @@ struct Schedule {
   std::uint64_t evicted = 0;
   std::uint64_t recut = 0;
   std::string chosen;
-  // Of `price`: what proves the bound U = sum(multipliers) + sum_j max(0, 1 - min_k sum_i (...)) of docs/internals/price.md.
+  // Of `price`: what proves the bound U = sum(multipliers) + sum_j max(0, 1 - min_k sum_i (...)) of docs/internals/scheduling.md.
   Multipliers multipliers;
   double upper_bound = 0;  // 0: the policy gives none
   // The whole tasks under the bound, rounded down for each connected part of the instance (parts.h); 0: the policy gives none.

@@ -1,4 +1,4 @@
-// The offline algorithm of Li, Ota and Dong (2018), as printed. Readings (docs/internals/li2018.md has the reasons):
+// The offline algorithm of Li, Ota and Dong (2018), as printed. Readings (docs/internals/scheduling.md has the reasons):
 // all or nothing over the servers of a task (A2), one k per task (A3), the other k nearest to k_max first, ties to the shallower
 // (A10), argmax r * l kept although it may choose dominated cuts (A11). O(T log T + tasks * servers per task * layers).
 #include <algorithm>

@@ -167,7 +167,7 @@ TEST(Price, NeverUsesADominatedCut) {
   }
 }
 
-// T4, with a margin of its own: these are the figures of docs/internals/price.md.
+// T4, with a margin of its own: these are the figures of docs/internals/scheduling.md.
 TEST(Price, NearTheBoundOnPublishedSizes) {
   for (const char* kind : {"c2", "real"}) {
     for (std::uint64_t seed = 1; seed <= 5; ++seed) {

@@ -1,4 +1,4 @@
-// The `price` policy (docs/internals/price.md): prune, price, round, search. See policy.h for the signature.
+// The `price` policy (docs/internals/scheduling.md): prune, price, round, search. See policy.h for the signature.
 #pragma once
 
 #include <string_view>

@@ -1,4 +1,4 @@
-// The result of `tideline schedule`: what -o json prints and --certify and `simulate` read. docs/internals/formats/instance.md
+// The result of `tideline schedule`: what -o json prints and --certify and `simulate` read. docs/internals/scheduling.md
 // has the keys. Pure functions; thread-safe.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The extended model: what Li, Ota and Dong leave out of theirs (docs/internals/extended.md).
+// The extended model: what Li, Ota and Dong leave out of theirs (docs/internals/scheduling.md).
 //
 // Compute time counts towards the latency limit, on the edge and in the cloud; a task that is not deployed on the edge still has
 // to send its raw data, which takes bandwidth; so tasks are admitted or refused. With t = D_j (l_N - l_k) / cloud the time in the
@@ -89,7 +89,7 @@ Result<ExtendedReport> check_grants(const Instance& instance, const std::vector<
                                     const std::function<Result<double>(std::size_t task)>& checked_latency);
 
 // No schedule that gives a task slices of one size per MB/s on all of its servers admits more, whatever its k and whatever the
-// shares: U(lambda) of docs/internals/extended.md, the best share found in closed form. Independent of reduction.cpp.
+// shares: U(lambda) of docs/internals/scheduling.md, the best share found in closed form. Independent of reduction.cpp.
 // REQUIRES: one multiplier of each kind per server, all 0 or more; cloud_gflop_s above 0.
 double bound_extended(const Instance& instance, const Multipliers& multipliers, double cloud_gflop_s);
 
@@ -101,7 +101,7 @@ struct ExtendedCertificate {
 // kInvalidArgument when the schedule breaks a condition, has no multipliers or bad ones, or states another bound than they prove.
 Result<ExtendedCertificate> certify_extended(const Instance& instance, const ExtendedSchedule& schedule);
 
-// What `tideline schedule --model extended -o json` prints and `tideline simulate` reads; docs/internals/formats/extended.md.
+// What `tideline schedule --model extended -o json` prints and `tideline simulate` reads; docs/internals/scheduling.md.
 // `names`: as write_result().
 std::string write_extended(const ExtendedSchedule& schedule, const std::vector<std::string>& names = {});
 Result<ExtendedSchedule> parse_extended(std::string_view json, std::string_view name);

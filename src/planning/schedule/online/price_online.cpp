@@ -5,7 +5,7 @@
 // the way, for what is still free and for as many tasks as are still expected, which corrects its own errors on the way and
 // spends what is left at the end; it has to be told how many arrivals to expect. Without a history it learns from the arrivals
 // (history.h). Neither evicts.
-// One decision: O(servers + layers). Loses when the history is unlike what comes; docs/internals/online.md.
+// One decision: O(servers + layers). Loses when the history is unlike what comes; docs/internals/scheduling.md.
 #include <algorithm>
 
 #include "planning/schedule/online/families.h"

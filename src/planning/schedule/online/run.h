@@ -2,7 +2,7 @@
 //
 // The account is made from the policy's answers alone, not from its own state, so that a policy that answers one thing and does
 // another is found out by the checker. Events come from a file ({"arrive": j} and {"depart": j},
-// docs/internals/formats/simulation-events.md) or are all tasks of the instance in order.
+// docs/internals/scheduling.md) or are all tasks of the instance in order.
 #pragma once
 
 #include <cstdint>

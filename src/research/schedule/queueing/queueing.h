@@ -1,5 +1,5 @@
 // The queueing model: a task is admitted with shares of processor, link and cloud with which its requests are in time although
-// they wait for each other (docs/internals/queueing.md).
+// they wait for each other (docs/internals/scheduling.md).
 //
 // A task j sends `rate_hz` requests per second to each of its servers, d_ij / rate_hz megabytes each. With g_ij = d_ij * gamma_j
 // its slice of server i's processor and b_ij = d_ij * beta_j its slice of the uplink, a request computes, crosses the link and
@@ -96,7 +96,7 @@ struct QueueingCertificate {
 // kInvalidArgument when the schedule breaks a condition, has no multipliers or bad ones, or states another bound than they prove.
 Result<QueueingCertificate> certify_queueing(const Instance& instance, const QueueingSchedule& schedule);
 
-// What `tideline schedule --model queueing -o json` prints and `tideline simulate` reads; docs/internals/formats/queueing.md.
+// What `tideline schedule --model queueing -o json` prints and `tideline simulate` reads; docs/internals/scheduling.md.
 // `names`: as write_result().
 std::string write_queueing(const QueueingSchedule& schedule, const std::vector<std::string>& names = {});
 Result<QueueingSchedule> parse_queueing(std::string_view json, std::string_view name);

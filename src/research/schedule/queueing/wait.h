@@ -1,5 +1,5 @@
 // How long a request waits behind the earlier ones of its own task, when every station of its way serves the task at a rate that
-// is reserved for it: the queueing theory of the queueing model (docs/internals/queueing.md).
+// is reserved for it: the queueing theory of the queueing model (docs/internals/scheduling.md).
 //
 // Stations in a row with constant service times S_1, S_2, ... and one stream of requests, first come first served: request n
 // leaves the last at  max over m <= n of (a_m + sum S + (n - m) max S), so its time is sum S plus the wait at one station with
