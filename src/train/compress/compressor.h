@@ -2,7 +2,7 @@
 // next, so each sender has one of its own for the whole run. A receiver only decodes, which needs no memory.
 //
 // A gradient is one flat array, divided into layers. One file for each; compressors() is the whole list. What each does, by whom,
-// and how the papers were read: docs/internals/compression.md.
+// and how the papers were read: docs/internals/distributed-training.md.
 //
 //   TIDELINE_TRY(const auto settings, parse_compressor("dgc", {{"sparsity", "0.999"}}));
 //   TIDELINE_TRY(const auto compressor, make_compressor(settings, {{200, 784}, {1, 200}}));

@@ -1,4 +1,5 @@
-// How compressors() makes each of its entries; the numbers are those of bytes (docs/internals/compression.md) and never change.
+// How compressors() makes each of its entries; the numbers are those of bytes (docs/internals/distributed-training.md) and never
+// change.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What job.yaml may say of each strategy, in the order of docs/internals/strategies.md.
+// What job.yaml may say of each strategy, in the order of docs/internals/distributed-training.md.
 #include <algorithm>
 
 #include "core/base/limits.h"

@@ -1,4 +1,5 @@
-// In which order each stage of a training pipeline computes its micro-batches. docs/internals/pipelines.md. Pure functions.
+// In which order each stage of a training pipeline computes its micro-batches. docs/internals/distributed-training.md. Pure
+// functions.
 //
 // K stages in a row hold consecutive segments of a network. A forward needs the same micro-batch's forward at the stage before,
 // a backward needs its backward at the stage behind and its own forward. Stages and micro-batches count from 0.

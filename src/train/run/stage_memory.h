@@ -1,4 +1,5 @@
-// StageMemory: an estimate of what a stage needs beyond the program and the data (docs/internals/pipelines.md). A value.
+// StageMemory: an estimate of what a stage needs beyond the program and the data (docs/internals/distributed-training.md). A
+// value.
 #pragma once
 
 #include <span>

@@ -1,5 +1,6 @@
 // StageRule: what a worker does as one stage of a pipeline: forwards and backwards of its blocks in the order of the strategy
-// (train/pipeline/schedule.h), with the stages before and behind it, and its own optimiser's steps. docs/internals/pipelines.md.
+// (train/pipeline/schedule.h), with the stages before and behind it, and its own optimiser's steps.
+// docs/internals/distributed-training.md.
 //
 // A round is `local_steps` steps. The pipeline is empty before and after it, so that between rounds the state of all stages
 // (stage_state.h) is the whole run's. The first stage has the samples. Labels go to the last one, or stay (`labels: stay`), and
