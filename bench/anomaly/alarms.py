@@ -61,7 +61,7 @@ def new_site(work: Workspace, rows: list[Row]) -> None:
 
 
 def accept(work: Workspace, rows: list[Row]) -> None:
-    """docs/internals/formats/kept-readings.md has the format."""
+    """docs/internals/stored-formats.md has the format."""
     head = {"readings": 1, "interval_ms": 0, "fields": [f"x{index}" for index in range(len(rows[0][1]))]}
     values = [float(cell) for _, cells in rows if all(cells) for cell in cells]
     batch = struct.pack(f"<qII{len(values)}f", 1000 * int(rows[-1][0]), 0, len(values), *values)

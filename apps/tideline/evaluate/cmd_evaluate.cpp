@@ -325,7 +325,7 @@ void add_evaluate_command(CLI::App& app, Context& context) {
   add_report_option(command, arguments->report, "accuracy by class and confusion matrix");
   add_output_option(command, context, true);
   command.footer(
-      "Data formats: docs/formats/job.md. JSON output: docs/internals/formats/evaluate-output.md\n"
+      "Data formats: docs/formats/job.md. JSON output: docs/internals/formats/other-output.md\n"
       "    accuracy (0 to 1), loss (mean cross-entropy; null without scores),\n"
       "    samples, confusion [label][prediction], and classes, their names, where they are known.\n"
       "    With --exits: samples, time_ms and flops (without exits), thresholds [{threshold, accuracy, exits [{output, left, "

@@ -137,7 +137,7 @@ Status run_train(Context& context, const TrainCommandArguments& arguments) {
 constexpr const char* kExample =
     "Workers are processes on this machine or, with --cluster, on its nodes; each reads its data itself and sends updates only.\n"
     "Ctrl-C stops after the current round and writes a checkpoint if the job has a checkpoint folder.\n"
-    "JSON output: docs/internals/formats/train-report.md\n"
+    "JSON output: docs/internals/formats/other-output.md\n"
     "    rounds [{round, loss, accuracy, test_loss, bytes_up, bytes_down, seconds, workers, late, rejected}], final,\n"
     "    outcome {before, after, warnings}, bytes_by_worker, model, weights_sha256.\n"
     "    With --new-head: model, config, results, features, accuracy, classes [{name, train, test, correct}], left_out [{file, "

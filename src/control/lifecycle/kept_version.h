@@ -1,5 +1,5 @@
 // KeptVersion: a private copy of the model version that a service has last accepted. The service starts with it when the model's
-// own files fail (docs/internals/formats/kept-version.md). One process writes a folder at a time.
+// own files fail (docs/internals/stored-formats.md). One process writes a folder at a time.
 #pragma once
 
 #include <optional>

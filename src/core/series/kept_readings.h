@@ -1,5 +1,5 @@
 // Files of readings from which an anomaly model is fitted again: those of its training, those that a site keeps, and those of an
-// accepted period (docs/internals/formats/kept-readings.md). Pure.
+// accepted period (docs/internals/stored-formats.md). Pure.
 #pragma once
 
 #include <cstdint>

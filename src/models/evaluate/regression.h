@@ -34,7 +34,7 @@ struct RegressionResult {
 // `predicted`: a row for each sample, compared with data.targets, or without those with the samples as the model takes them.
 // kInvalidArgument if the rows have another length, or a prediction is not finite.
 Result<RegressionResult> judge_regression(const Predictions& predicted, const DataSet& data, const EvaluateOptions& options);
-// Keys: docs/internals/formats/evaluate-output.md.
+// Keys: docs/internals/formats/other-output.md.
 nlohmann::json regression_json(const RegressionResult& result);
 report::Table regression_table(const RegressionResult& result);
 

@@ -1,5 +1,5 @@
 // The parts of messages that are also stored: a node's store holds START_STREAM with its programs, and results with their tensors
-// and errors (docs/internals/formats/older-versions.md). Every layout here must stay readable.
+// and errors (docs/internals/stored-formats.md). Every layout here must stay readable.
 #pragma once
 
 #include <algorithm>

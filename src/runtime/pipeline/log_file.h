@@ -1,5 +1,5 @@
-// LogFile: the file of an input spool, to which entries are only appended (docs/internals/readings.md). An entry survives a crash
-// of the process once append() has returned. The file is locked while it is open. Not thread-safe.
+// LogFile: the file of an input spool, to which entries are only appended (docs/internals/stored-formats.md). An entry survives a
+// crash of the process once append() has returned. The file is locked while it is open. Not thread-safe.
 //
 // Error codes say what to do:
 //   kUnsupported  a later release wrote it; it is left unchanged

@@ -1,5 +1,5 @@
 // A training run as a file: the JSON that `tideline train -o json` prints and scripts read, its table, and figures of one or
-// several runs (docs/internals/formats/train-report.md). Pure.
+// several runs (docs/internals/formats/other-output.md). Pure.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
 // Checkpoint: all that a run needs to go on after a round as if it had not stopped. One file, written whole or not at all
-// (docs/internals/formats/checkpoint.md). Values; pure but for save and load.
+// (docs/internals/stored-formats.md). Values; pure but for save and load.
 //
 //   TIDELINE_CHECK_OK(save_checkpoint(folder, checkpoint));
 //   TIDELINE_TRY(const Checkpoint checkpoint, load_checkpoint(folder));

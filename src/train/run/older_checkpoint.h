@@ -1,5 +1,5 @@
 // For tests: a checkpoint as the programs wrote it that did not say whose a worker's state is. Reads the bytes by
-// docs/internals/formats/checkpoint.md alone, so that it shares nothing with the reader it tests.
+// docs/internals/stored-formats.md alone, so that it shares nothing with the reader it tests.
 #pragma once
 
 #include <cstring>

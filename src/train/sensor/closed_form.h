@@ -26,7 +26,7 @@ class ClosedForm {
   std::string config() const;
   // The recording as a file of kept readings.
   std::string readings() const;
-  // With the keys that a run of `job`, the autoencoder's, has (docs/internals/formats/train-report.md).
+  // With the keys that a run of `job`, the autoencoder's, has (docs/internals/formats/other-output.md).
   nlohmann::json report(const Job& job, const std::string& file) const;
   // Further keys of its `sensor_model`.
   nlohmann::json summary() const;

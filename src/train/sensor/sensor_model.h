@@ -32,7 +32,7 @@ struct SensorModelControl {
 };
 
 // Writes model.onnx, model.yaml, report.json and for the closed form report.html and model.readings, and returns that report
-// (docs/internals/formats/train-report.md). Of an existing model.yaml it changes only what the weights depend on, and thresholds
+// (docs/internals/formats/other-output.md). Of an existing model.yaml it changes only what the weights depend on, and thresholds
 // that the user has not edited. kInvalidArgument if `out` holds another kind of model, or the file is too short.
 Result<nlohmann::json> train_sensor_model(SensorModelRequest request, const SensorModelControl& control);
 
