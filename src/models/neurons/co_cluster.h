@@ -1,4 +1,4 @@
-// Spectral co-clustering of a sparse layer, with clusters of given sizes (docs/internals/neurons.md). A pure function.
+// Spectral co-clustering of a sparse layer, with clusters of given sizes (docs/internals/tiles.md). A pure function.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // Which worker computes which output neurons of a fully connected layer, and from which inputs (MoDNN;
-// docs/internals/neurons.md). Pure functions: the planner and the executor get the same partition from the same arguments.
+// docs/internals/tiles.md). Pure functions: the planner and the executor get the same partition from the same arguments.
 #pragma once
 
 #include <cstddef>

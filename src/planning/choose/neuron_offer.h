@@ -1,4 +1,4 @@
-// The prediction of fully connected layers that are divided by neurons (docs/internals/neurons.md). Internal to choose/:
+// The prediction of fully connected layers that are divided by neurons (docs/internals/tiles.md). Internal to choose/:
 // offer_tiles() returns these offers for constraints with `neurons`.
 #pragma once
 

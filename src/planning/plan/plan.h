@@ -44,7 +44,7 @@ inline const ResultTo ResultTo::kNowhere{"nowhere"};
 // says: result_to_in() of planning/plan/program.h.
 Result<ResultTo> result_to_from(std::string_view word);
 
-// Fully connected layers run on the nodes of a tiling at once, each on some of their output neurons (docs/internals/neurons.md).
+// Fully connected layers run on the nodes of a tiling at once, each on some of their output neurons (docs/internals/tiles.md).
 struct PlanNeurons {
   std::vector<std::uint32_t> blocks = {};  // ascending; empty: all that can be divided
   std::vector<double> shares = {};         // relative, one for each of the tiling's nodes; empty: their speeds

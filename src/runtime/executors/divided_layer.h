@@ -1,4 +1,4 @@
-// DividedLayer: one fully connected layer of a plan, divided among its workers (docs/internals/neurons.md). This process sends
+// DividedLayer: one fully connected layer of a plan, divided among its workers (docs/internals/tiles.md). This process sends
 // each worker its inputs, multiplies the outliers meanwhile, and merges the results. One call at a time.
 //
 // The other workers do not have the weights of one that fails, so this process computes its part until it is back.
