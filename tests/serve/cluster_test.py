@@ -144,6 +144,21 @@ class AnySize(TwoNodes):
                 self.assertTrue(self.is_right(session.run(None, {"ids": sample["ids"]}), sample))
 
 
+class Start(TwoNodes):
+    def test_the_source_answers_before_a_server_has_the_model(self) -> None:
+        feed = self.prepare(PLAIN)[0]
+        # No measurement of this length ends during the test.
+        service = Server(self.folder, *f"{MODEL} --profile-time 10min".split(), ready="the source answers at")
+        self.addCleanup(service.close)
+        self.assertEqual(service.ask("/v2/health/ready").status, 200)
+        self.assertTrue(self.is_right(self.outputs(service, feed), feed))
+        self.assertNotIn("serving at", service.output)
+        service.stop()
+        late = self.tideline(f"serve {MODEL} --profile-time 20ms --listen 127.0.0.1:0 --deadline 0.001ms", exit_code=None)
+        self.assertNotEqual(late.returncode, 0)
+        self.assertNotIn("the source answers", late.stdout + late.stderr)
+
+
 class NewWeights(TwoNodes):
     def favour_codecs(self) -> None:
         site = self.folder / "site.yaml"

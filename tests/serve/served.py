@@ -30,8 +30,9 @@ class Program(Service):
 
 
 class Server(Program):
-    def __init__(self, folder: pathlib.Path, *arguments: object, tls: ssl.SSLContext | None = None) -> None:
-        super().__init__(folder, "serving at", "serve", "--listen", "127.0.0.1:0", *arguments)
+    def __init__(self, folder: pathlib.Path, *arguments: object, tls: ssl.SSLContext | None = None,
+                 ready: str = "serving at") -> None:
+        super().__init__(folder, ready, "serve", "--listen", "127.0.0.1:0", *arguments)
         self.tls = tls
 
     def send(self, path: str, body: object = None, headers: dict[str, str] | None = None) -> http.client.HTTPConnection:

@@ -136,6 +136,9 @@ Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& 
                                   [&service](const http::Request& request) { return service.handle(request); }));
   TIDELINE_TRY(const std::string client, http::prepare_client(security, server->address(), "/v2/models"));
   TIDELINE_CHECK_OK(http::prepare_client(security, server->address(), "/metrics"));
+  if (service.start_on_source(repository, {.cancel = context.interrupted}))
+    fmt::print("the source answers at {}\n", security.url(server->address()));
+  std::fflush(stdout);
   if (Status loaded = service.reconcile(repository, {.cancel = context.interrupted}); !loaded && !context.interrupted.cancelled())
     return loaded;
   if (!context.interrupted.cancelled())

@@ -15,6 +15,8 @@ struct TaskCaller {
   std::function<void(const std::string&)> note = [](const std::string&) {};  // what was assumed or left out
   NodeAccess access = {};
   bool needs_results = true;  // false: a guessed normalisation will do, because only times and sizes count
+  // The plan runs on the source and contacts no other node. kInfeasible if the options rule that out.
+  bool starts_on_source = false;
 };
 
 inline TaskCaller without_results(TaskCaller caller) {

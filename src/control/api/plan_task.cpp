@@ -26,6 +26,7 @@
 #include "planning/choose/source_policy.h"
 #include "planning/choose/standby_plan.h"
 #include "planning/cluster/this_machine.h"
+#include "planning/plan/program.h"
 #include "planning/task/rules.h"
 #include "runtime/cascade/cascade.h"
 
@@ -111,6 +112,36 @@ bool takes_kept_profiles(const Task& task) {
   return spec.profile_source == ProfileSource::kThisHost && task.loaded.variants.empty() && !spec.choice.max_loss;
 }
 
+// Whether only a profile can show that the source may run the whole model.
+bool needs_source_profile(const Task& task) {
+  using enum Feature;
+  const Features features = features_of(task.spec) | features_of(task.loaded);
+  const bool has_limit = std::ranges::any_of(task.spec.choice.question.limits.by, [](auto limit) { return limit.has_value(); });
+  return has_limit || features.has(kLeakageLimit) || features.has(kKeepOnSource) || features.has(kNoise) ||
+         task.cluster.nodes[static_cast<std::size_t>(task.cluster.source)].memory_bytes.has_value();
+}
+
+// For TaskCaller::starts_on_source. Returns whether the task has its plan; otherwise the planner finds only the source.
+Result<bool> keep_on_source_node(Task& task) {
+  const std::string& place = task.spec.choice.result_to.empty() ? task.cluster.result_to : task.spec.choice.result_to;
+  if (task.cluster.links.empty() || place != ResultTo::kSource.place)
+    return Error{ErrorCode::kInfeasible, "the source cannot start without the other nodes"};
+  task.cluster.links.clear();
+  task.spec.adapts = false;
+  task.spec.profile_source = ProfileSource::kNodeQuickly;
+  if (needs_source_profile(task)) return false;
+  const Chain& chain = task.loaded.chain;
+  const Plan plan{.planner = "source",
+                  .model_sha256 = task.loaded.model.sha256(),
+                  .chain_sha256 = chain.sha256,
+                  .route = {},
+                  .codecs = {},
+                  .segments = {{.node = task.cluster.nodes[static_cast<std::size_t>(task.cluster.source)].name,
+                                .last_block = chain.block_count() - 1}}};
+  TIDELINE_TRY(task.chosen.plan, complete_plan(plan, task.cluster));
+  return true;
+}
+
 // `profiled`: an earlier plan whose profiles are used.
 Status plan_model(Task& task, const TaskCaller& caller, const PlanAnswer* profiled = nullptr) {
   const TaskSpec& spec = task.spec;
@@ -122,6 +153,10 @@ Status plan_model(Task& task, const TaskCaller& caller, const PlanAnswer* profil
     }
     if (!exit.empty()) task.chosen.plan.exit = exit;
     return leave_by(task.loaded, exit);
+  }
+  if (caller.starts_on_source) {
+    TIDELINE_TRY(const bool has_plan, keep_on_source_node(task));
+    if (has_plan) return {};
   }
   PlanChoice choice = choice_of(task);
   Cluster planned;
@@ -144,7 +179,8 @@ Status plan_model(Task& task, const TaskCaller& caller, const PlanAnswer* profil
   overrides_result_to(task, task.cluster.result_to, choice, caller);
   TIDELINE_CHECK_OK(choose(spec.profile_source == ProfileSource::kNodeQuickly ? &task.refine : nullptr));
   // A short profile is no ground for a refusal.
-  const bool needs_full_profiles = !task.chosen.why_not.empty() && std::exchange(task.refine, nullptr);
+  const bool needs_full_profiles =
+      !caller.starts_on_source && !task.chosen.why_not.empty() && std::exchange(task.refine, nullptr);
   if (needs_full_profiles || overrides_result_to(task, task.chosen.plan.result_to.place, choice, caller))
     TIDELINE_CHECK_OK(choose(nullptr));
   // Only requests bring the frames for a fit, so a service must run meanwhile.

@@ -1,6 +1,7 @@
 #include "control/lifecycle/model_slot.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 #include <sys/stat.h>
@@ -120,7 +121,7 @@ Status ModelSlotBase::check_update(const OpenedModel<void>& next, const std::vec
   if (stamp_of_files(files) != seen_) return Error{ErrorCode::kOverloaded, "its files changed while they were loaded"};
   if (!accepted_ || accepted_->stamp == seen_ || accepted_->version.hash == next.version.hash) return {};
   const ModelVersion& previous = accepted_->version;
-  const bool is_running = get_untyped().has_value();
+  const bool is_running = !is_provisional_ && get_untyped().has_value();
   if (!next.too_slow.empty() && accepted_->is_in_time && (is_running || !accepted_->model.empty()))
     return Error{ErrorCode::kInfeasible, next.too_slow};
   // A client that connects again may have kept its label map, so only another name shows that it has a new one.
@@ -144,27 +145,48 @@ Status ModelSlotBase::check_update(const OpenedModel<void>& next, const std::vec
                fmt::format("only some of its files are new: they wait {} s for the others", kOtherHalfWait.count())};
 }
 
-void ModelSlotBase::start_kept_version(const WatchedFiles& files, const Open& open) {
+bool ModelSlotBase::start_kept_version(const WatchedFiles& files, const Open& open) {
+  if (!accepted_ || accepted_->stamp == seen_ || !can_stand_in(*accepted_, files.config)) return false;
   auto kept = open_guarded(open, {accepted_->model, accepted_->config, files.sample});
-  if (!kept || !check_kept_version(*accepted_, kept->version)) return;
+  if (!kept || !check_kept_version(*accepted_, kept->version)) return false;
   const MutexLock lock(mutex_);
+  if (std::exchange(is_provisional_, false)) replaced_.push_back(model_);
   model_ = std::move(kept->model);
   // The reason is logged now.
   failure_.reset();
+  return true;
 }
 
-Status ModelSlotBase::load_untyped(const WatchedFiles& files, const Open& open) {
+std::vector<std::string> ModelSlotBase::look_at(const WatchedFiles& files) {
   std::vector<std::string> listed = files_of_model(files.model, files.config);
   {
     const MutexLock lock(mutex_);
     listed_ = std::move(listed);
   }
-  const std::vector<std::string> all = watched(files), parts = parts_of(files.model);
+  std::vector<std::string> all = watched(files);
   if (std::string stamp = stamp_of_files(all); stamp != seen_) {
     seen_ = std::move(stamp);
     seen_since_.reset();
   }
   if (!accepted_) accepted_ = read_kept_version(kept_folder_);
+  return all;
+}
+
+bool ModelSlotBase::start_untyped(const WatchedFiles& files, const Open& open) {
+  const std::vector<std::string> all = look_at(files);
+  Result<OpenedModel<void>> opened = open_guarded(open, files);
+  // The first load must find the wait for the other files as it was.
+  const SteadyTime other_half_due = other_half_due_;
+  const bool may_run = opened && opened->too_slow.empty() && check_update(*opened, all);
+  other_half_due_ = other_half_due;
+  if (!may_run) return is_provisional_ = opened && start_kept_version(files, open);
+  const MutexLock lock(mutex_);
+  model_ = std::move(opened->model);
+  return is_provisional_ = true;
+}
+
+Status ModelSlotBase::load_untyped(const WatchedFiles& files, const Open& open) {
+  const std::vector<std::string> all = look_at(files), parts = parts_of(files.model);
   awaits_other_half_ = false;
   const SteadyTime began = clock_.now();
   std::string config = config_text(files);
@@ -177,10 +199,9 @@ Status ModelSlotBase::load_untyped(const WatchedFiles& files, const Open& open) 
     running_config_ = std::move(config);
     {
       const MutexLock lock(mutex_);
-      if (model_) {
+      if (model_) replaced_.push_back(model_);
+      if (!std::exchange(is_provisional_, false) && model_)
         log(LogLevel::kInfo, fmt::format("{}: reloaded as {}", title_, accepted_->version.hash));
-        replaced_.push_back(model_);
-      }
       model_ = std::move(opened->model);
       stamp_ = seen_;
       failure_.reset();
@@ -194,10 +215,9 @@ Status ModelSlotBase::load_untyped(const WatchedFiles& files, const Open& open) 
                   ? *seen_since_ + kOtherHalfWait
                   : now + std::max<Nanos>(backoff_.next(), (now - began) * (is_unreachable(error) ? 0 : kRestPerAttempt));
   const bool is_of_files = error.code != ErrorCode::kCancelled && !is_unreachable(error);
-  if (is_of_files && !get_untyped() && accepted_ && accepted_->stamp != seen_ && can_stand_in(*accepted_, files.config))
-    start_kept_version(files, open);
+  if (is_of_files && (is_provisional_ || !get_untyped())) (void)start_kept_version(files, open);
   const MutexLock lock(mutex_);
-  if (model_ && error.code != ErrorCode::kCancelled && (!failure_ || failure_->message != error.message))
+  if (model_ && !is_provisional_ && error.code != ErrorCode::kCancelled && (!failure_ || failure_->message != error.message))
     log(awaits_other_half_ ? LogLevel::kInfo : LogLevel::kWarning,
         fmt::format("{}: the loaded version stays in use: {}", title_, printable(error.message, 1000)));
   failure_ = error;

@@ -57,18 +57,23 @@ class ModelSlotBase {
   std::optional<Error> failure() const;
   // Whether that load has only begun the kOtherHalfWait.
   bool awaits_other_half() const { return awaits_other_half_; }
+  // Whether what runs is from start().
+  bool is_provisional() const { return is_provisional_; }
 
  protected:
   using Open = std::function<Result<OpenedModel<void>>(const WatchedFiles& files)>;
   Result<std::shared_ptr<void>> get_untyped() const;
+  bool start_untyped(const WatchedFiles& files, const Open& open);
   Status load_untyped(const WatchedFiles& files, const Open& open);
 
  private:
   // With the other files that the last load found.
   std::vector<std::string> watched(const WatchedFiles& files) const;
+  // Returns watched().
+  std::vector<std::string> look_at(const WatchedFiles& files);
   Status check_edit(const std::vector<std::string>& parts, const std::string& config) const;
   Status check_update(const OpenedModel<void>& next, const std::vector<std::string>& files);
-  void start_kept_version(const WatchedFiles& files, const Open& open);
+  bool start_kept_version(const WatchedFiles& files, const Open& open);
 
   const std::string title_;
   const std::string kept_folder_;
@@ -80,6 +85,7 @@ class ModelSlotBase {
   std::string running_parts_;             // the stamp of the running version's graph and weights
   std::string running_config_;
   bool awaits_other_half_ = false;
+  bool is_provisional_ = false;
   SteadyTime other_half_due_{};  // Until then, half an update completes the previous one.
   Backoff backoff_{std::chrono::milliseconds(500), std::chrono::seconds(10)};
   SteadyTime retry_at_{};
@@ -97,6 +103,7 @@ template <class Loaded>
 class ModelSlot : public ModelSlotBase {
  public:
   using ModelSlotBase::ModelSlotBase;
+  using Opener = std::function<Result<OpenedModel<Loaded>>(const WatchedFiles& files)>;
 
   // The running version, or why there is none.
   Result<std::shared_ptr<Loaded>> get() const {
@@ -105,13 +112,19 @@ class ModelSlot : public ModelSlotBase {
   }
 
   // `open` loads and tries `files`, or the kept copies of them. After an error the running version stays, which is logged;
-  // without one, logging is left to the caller.
-  Status load(const WatchedFiles& files, const std::function<Result<OpenedModel<Loaded>>(const WatchedFiles& files)>& open) {
-    return load_untyped(files, [&](const WatchedFiles& from) -> Result<OpenedModel<void>> {
+  // without one, or with a provisional one, logging is left to the caller.
+  Status load(const WatchedFiles& files, const Opener& open) { return load_untyped(files, untyped(open)); }
+  // Before the first load(), which replaces it: runs a form of the model that opens more quickly, or of the kept version if
+  // the files would not be accepted yet. That neither accepts nor refuses them. Returns whether a version runs.
+  bool start(const WatchedFiles& files, const Opener& open) { return start_untyped(files, untyped(open)); }
+
+ private:
+  static Open untyped(const Opener& open) {
+    return [&open](const WatchedFiles& from) -> Result<OpenedModel<void>> {
       TIDELINE_TRY(OpenedModel<Loaded> opened, open(from));
       return OpenedModel<void>{std::move(opened.model), std::move(opened.version), std::move(opened.too_slow),
                                opened.has_labels_in_clients};
-    });
+    };
   }
 };
 

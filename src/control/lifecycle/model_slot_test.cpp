@@ -13,14 +13,15 @@ class Slot : public testing::Test {
   void write(const std::string& text) const { ASSERT_TRUE(write_file_atomic(files_.model, text)); }
   void restart() { slot_.emplace("model", folder_.path() + "/kept", clock_); }
   // `meanwhile` replaces the file after it was read.
-  Status load(const std::string& meanwhile = {}) {
-    return slot_->load(files_, [&](const WatchedFiles& from) -> Result<OpenedModel<std::string>> {
+  Status load(const std::string& meanwhile = {}) { return slot_->load(files_, opener(meanwhile)); }
+  ModelSlot<std::string>::Opener opener(const std::string& meanwhile = {}) {
+    return [this, meanwhile](const WatchedFiles& from) -> Result<OpenedModel<std::string>> {
       TIDELINE_TRY(const std::string text, read_file(from.model, 100));
       if (!meanwhile.empty()) write(meanwhile);
       if (text == "bad") return Error{ErrorCode::kCorrupt, "no model"};
       const ModelVersion version{.hash = text + labels_, .files = {from.model}, .weights = sha256(text), .listed = labels_};
       return OpenedModel<std::string>{std::make_shared<std::string>(version.hash), version, text == "slow" ? "too slow" : ""};
-    });
+    };
   }
 
   const TempFolder folder_ = TempFolder::make("slot").value();
@@ -72,6 +73,29 @@ TEST_F(Slot, StartsWithTheAcceptedVersionIfTheFilesFail) {
   restart();
   EXPECT_FALSE(load());
   EXPECT_EQ(*slot_->get().value(), "second");
+}
+
+TEST_F(Slot, AProvisionalStartAcceptsNothing) {
+  labels_ = " a";
+  write("first");
+  ASSERT_TRUE(slot_->start(files_, opener()));
+  EXPECT_EQ(*slot_->get().value(), "first a");
+  ASSERT_TRUE(load());
+  EXPECT_FALSE(slot_->is_provisional());
+  write("second");
+  restart();
+  ASSERT_TRUE(slot_->start(files_, opener()));
+  EXPECT_EQ(*slot_->get().value(), "first a") << "the labels may be those of the first weights";
+  restart();
+  labels_ = "";
+  write("first");
+  ASSERT_TRUE(load());
+  write("second");
+  restart();
+  ASSERT_TRUE(slot_->start(files_, opener()));
+  write("bad");
+  EXPECT_FALSE(load());
+  EXPECT_EQ(*slot_->get().value(), "first");
 }
 
 TEST_F(Slot, StartsNoVersionWithoutTheNoiseThatIsWantedNow) {

@@ -43,6 +43,12 @@ void InferenceService::remove_others(const Models& wanted) {
   }
 }
 
+bool InferenceService::start_on_source(const Repository& repository, const Control& control) {
+  const auto starts = [&](const RepositoryEntry& entry) { return model_of(entry)->start_on_source(entry, control); };
+  const auto started = static_cast<std::size_t>(std::ranges::count_if(repository.entries, starts));
+  return has_started_ = started > 0 && started == repository.entries.size();
+}
+
 Status InferenceService::reconcile(const Repository& repository, const Control& control) {
   for (const std::string& note : repository.notes)
     if (std::ranges::count(notes_, note) == 0) log(LogLevel::kWarning, note);
@@ -56,7 +62,9 @@ Status InferenceService::reconcile(const Repository& repository, const Control& 
     TIDELINE_CHECK_OK(control.check());
     goes_on = goes_on || loaded.has_value() || is_unreachable(loaded.error()) || model.is_about_to_load();
     if (loaded) continue;
-    if (goes_on || repository.entries.size() > 1) log(LogLevel::kError, printable(*model.why_not_loaded(), 1000));
+    const std::string why = model.why_not_loaded().value_or(
+        fmt::format("model '{}' version {} stays on the source: {}", model.name(), model.version(), loaded.error().message));
+    if (goes_on || repository.entries.size() > 1) log(LogLevel::kError, printable(why, 1000));
     if (first) first = with_context(std::move(loaded).error(), fmt::format("model '{}'", printable(model.name())));
   }
   remove_others(wanted);
@@ -139,7 +147,8 @@ http::Response InferenceService::handle_model(const kserve::Route& route, const 
 
 // One broken model must not make a load balancer stop sending requests for the others.
 http::Response InferenceService::readiness() const {
-  const bool is_ready = has_loaded_ && std::ranges::any_of(models(), [](const auto& model) { return !model->why_not_ready(); });
+  const bool is_ready =
+      (has_loaded_ || has_started_) && std::ranges::any_of(models(), [](const auto& model) { return !model->why_not_ready(); });
   return kserve::json_response({{"live", true}, {"ready", is_ready}}, is_ready ? 200 : 503);
 }
 

@@ -30,6 +30,8 @@ class InferenceService {
   InferenceService(const Repository& repository, ServeOptions options, KnownHosts hosts = {},
                    std::shared_ptr<trust::Credentials> credentials = nullptr);
 
+  // Before the first reconcile(): ServedModel::start_on_source() for each model. Returns whether all of them take requests.
+  bool start_on_source(const Repository& repository, const Control& control);
   // Loads what is new, has changed or has failed, one model after the other; each takes requests as soon as it is loaded. Call it
   // about once a second, from one thread. The first call returns an error if every model fails and none waits for a node.
   // kCancelled.
@@ -59,7 +61,7 @@ class InferenceService {
   mutable Mutex mutex_;
   Models models_ TIDELINE_GUARDED_BY(mutex_);
   std::vector<std::string> notes_;  // that reconcile() has logged
-  std::atomic<bool> has_loaded_ = false;
+  std::atomic<bool> has_started_ = false, has_loaded_ = false;
 };
 
 }  // namespace tideline::serve

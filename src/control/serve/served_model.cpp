@@ -105,14 +105,20 @@ ServedModel::ServedModel(const RepositoryEntry& entry, const ServeOptions& optio
       nodes_([&options](const CancelToken& stop) { return reach_all_nodes(options.task, options.access, stop); }) {}
 
 Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const std::string& model, const std::string& config,
-                                                         const std::string& sample, const Control& control) const {
+                                                         const std::string& sample, const TaskCaller& caller) const {
+  // Exact results are within any budget.
+  if (caller.starts_on_source) {
+    task.choice.max_loss.reset();
+    std::erase_if(task.given, [](const TaskOption* option) {
+      return option->feature == Feature::kMaxLoss || option->needs == Feature::kMaxLoss;
+    });
+  }
   ModelArguments& named = task.inputs.model;
   named.model = model;
   named.config = config;
   // A sample serves planning and the probe of model.yaml; the file alone needs neither.
   named.input = config.empty() && task.cluster.empty() ? "" : sample;
-  TIDELINE_TRY(Deployment deployment,
-               open_deployment(task, {.control = control, .access = options_.access}, {options_.publisher, name()}));
+  TIDELINE_TRY(Deployment deployment, open_deployment(task, caller, {options_.publisher, name()}));
   for (const std::vector<TensorSpec>* specs : {&deployment.inputs(), &deployment.outputs()})
     for (const TensorSpec& spec : *specs)
       if (kserve::datatype_name(spec.dtype).empty())
@@ -121,6 +127,7 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const st
   std::vector<TensorSpec> inputs = deployment.inputs();
   const std::optional<std::size_t> file = deployment.image_input() ? deployment.image_input() : deployment.sound_input();
   if (file) inputs[*file] = {inputs[*file].name, DType::kString, {1}};
+  if (caller.starts_on_source) return Entrance{std::move(deployment), std::move(inputs), file};
   const std::string title = fmt::format("model '{}' version {}", printable(name()), version());
   log(LogLevel::kInfo,
       fmt::format("{} takes {} {}", title,
@@ -133,7 +140,7 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const st
 }
 
 Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const WatchedFiles& entry,
-                                                                           const Control& control) const {
+                                                                           const TaskCaller& caller) const {
   ModelArguments arguments;
   arguments.config = entry.config;
   TIDELINE_TRY(const Configured configured, configure(arguments));
@@ -145,42 +152,55 @@ Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const
   const bool takes_files = configured.section || (configured.signal && configured.signal->is_sound());
   // A model.yaml that is cut short may still be valid.
   if (const auto running = slot_.get();
-      running && (((*running)->has_config && !loaded->has_config) || ((*running)->has_noise && !loaded->has_noise) ||
-                  ((*running)->images && !takes_files) || (*running)->output_steps > loaded->output_steps))
+      running && !slot_.is_provisional() &&
+      (((*running)->has_config && !loaded->has_config) || ((*running)->has_noise && !loaded->has_noise) ||
+       ((*running)->images && !takes_files) || (*running)->output_steps > loaded->output_steps))
     return bad_request("removing its model.yaml, a step of `output`, or the `input` or `noise` section, needs a restart");
   if (!takes_files) {
-    TIDELINE_TRY(loaded->tensors, open_entrance(options_.task, entry.model, entry.config, entry.sample, control));
+    TIDELINE_TRY(loaded->tensors, open_entrance(options_.task, entry.model, entry.config, entry.sample, caller));
     return loaded;
   }
   const bool has_input = !options_.task.inputs.model.input.empty();
   const bool has_tensor_sample = is_folder(entry.sample) ? !has_input || first_image(entry.sample).empty()
                                                          : !entry.sample.empty() && is_array_file(entry.sample);
   TIDELINE_TRY(loaded->images,
-               open_entrance(options_.task, entry.model, entry.config, has_tensor_sample ? "" : entry.sample, control));
+               open_entrance(options_.task, entry.model, entry.config, has_tensor_sample ? "" : entry.sample, caller));
   // --input shows what clients will send.
   if (has_input && !has_tensor_sample) return loaded;
   // Tensors run without model.yaml.
   const Result<TaskSpec> task = tensor_task(options_.task, configured);
   Result<Entrance> plain =
-      task ? open_entrance(*task, entry.model, "", has_tensor_sample ? entry.sample : "", control) : task.error();
+      task ? open_entrance(*task, entry.model, "", has_tensor_sample ? entry.sample : "", caller) : task.error();
   if (plain)
     loaded->tensors = std::move(*plain);
-  else if (plain.error().code == ErrorCode::kCancelled || is_unreachable(plain.error()))
+  else if (plain.error().code == ErrorCode::kCancelled || is_unreachable(plain.error()) ||
+           (task && caller.starts_on_source && plain.error().code == ErrorCode::kInfeasible))
     return plain.error();
-  else
+  else if (!caller.starts_on_source)
     log(LogLevel::kWarning, fmt::format("model '{}' takes only {}: {}", printable(name()),
                                         configured.section ? "images" : "sound", printable(plain.error().message, 800)));
   return loaded;
 }
 
-Result<OpenedModel<ServedModel::Loaded>> ServedModel::open_version(const WatchedFiles& files, const Control& control) const {
-  TIDELINE_TRY(const std::shared_ptr<Loaded> loaded, open_deployments(files, control));
+Result<OpenedModel<ServedModel::Loaded>> ServedModel::open_version(const WatchedFiles& files, const TaskCaller& caller) const {
+  TIDELINE_TRY(const std::shared_ptr<Loaded> loaded, open_deployments(files, caller));
   const Deployment& deployment = loaded->configured();
   OpenedModel<Loaded> opened{loaded, deployment.model_version()};
   if (const std::optional<Millis> time = deployment.predicted(); time && *time > options_.task.timeout)
     opened.too_slow =
         fmt::format("a request would take {}, but --timeout is {}", format_millis(*time), format_millis(options_.task.timeout));
   return opened;
+}
+
+bool ServedModel::start_on_source(const RepositoryEntry& entry, const Control& control) {
+  const TaskSpec& task = options_.task;
+  // These options place the model, or choose its exit.
+  const bool is_placed = task.choice.is_fixed() || task.is_private || task.exit_deadline || !task.choice.exit.empty() ||
+                         !task.then.cuts.empty() || features_of(task).has(Feature::kTiles);
+  if (task.cluster.empty() || is_placed || entry.error) return false;
+  return slot_.start({entry.model, entry.config, entry.sample}, [&](const WatchedFiles& from) {
+    return open_version(from, {.control = control, .access = options_.access, .starts_on_source = true});
+  });
 }
 
 Status ServedModel::reconcile(const RepositoryEntry& entry, const Control& control) {
@@ -190,14 +210,15 @@ Status ServedModel::reconcile(const RepositoryEntry& entry, const Control& contr
     slot_.expire();
   }
   const std::optional<Error> before = slot_.failure();
-  if ((before || slot_.get()) && !slot_.is_due(files)) return {};
+  if ((before || (slot_.get() && !slot_.is_provisional())) && !slot_.is_due(files)) return {};
   const Status loaded = slot_.load(files, [&](const WatchedFiles& from) -> Result<OpenedModel<Loaded>> {
     // No kept version may answer for a model that its repository has withdrawn.
     if (entry.error) return *entry.error;
-    return open_version(from, control);
+    return open_version(from, {.control = control, .access = options_.access});
   });
   const auto running = slot_.get();
-  if (!loaded) return running || (before && before->message == loaded.error().message) ? Status() : loaded;
+  if (!loaded)
+    return (running && !slot_.is_provisional()) || (before && before->message == loaded.error().message) ? Status() : loaded;
   const auto lacks_profile = [](const std::optional<Entrance>& entrance) {
     return entrance && entrance->deployment.lacks_node_profile();
   };

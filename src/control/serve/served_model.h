@@ -39,6 +39,10 @@ class ServedModel {
   // `options` must outlive it.
   ServedModel(const RepositoryEntry& entry, const ServeOptions& options);
 
+  // Before the first reconcile(): answers from the cluster's source alone until that has profiled and planned the other nodes.
+  // Returns whether it does.
+  bool start_on_source(const RepositoryEntry& entry, const Control& control);
+
   // Loads the entry's files if this is the first call, or ModelSlot finds it due. One call at a time; requests may arrive
   // meanwhile. Returns an error only when it is new and leaves the model without a deployment.
   Status reconcile(const RepositoryEntry& entry, const Control& control);
@@ -83,10 +87,10 @@ class ServedModel {
     const Deployment& configured() const { return (images ? *images : *tensors).deployment; }
   };
 
-  Result<OpenedModel<Loaded>> open_version(const WatchedFiles& files, const Control& control) const;
-  Result<std::shared_ptr<Loaded>> open_deployments(const WatchedFiles& entry, const Control& control) const;
+  Result<OpenedModel<Loaded>> open_version(const WatchedFiles& files, const TaskCaller& caller) const;
+  Result<std::shared_ptr<Loaded>> open_deployments(const WatchedFiles& entry, const TaskCaller& caller) const;
   Result<Entrance> open_entrance(TaskSpec task, const std::string& model, const std::string& config, const std::string& sample,
-                                 const Control& control) const;
+                                 const TaskCaller& caller) const;
   http::Response respond(const http::Request& request, SteadyTime arrived);
   // Whether a request with this much time left should give its slot to the next one.
   bool is_too_late(Millis left) const;
