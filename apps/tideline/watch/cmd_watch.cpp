@@ -826,8 +826,8 @@ void add_watch_command(CLI::App& app, Context& context) {
                   "Publish to Home Assistant through this MQTT broker: [USER:PASSWORD@]HOST[:PORT]")
       ->type_name("BROKER");
   command.add_flag("--changes", arguments->reports_changes,
-                   "Run the model only on frames with motion, and send Home Assistant changes, visits and a picture instead of "
-                   "every result");
+                   "Run the model only on frames with motion, and send brokers and webhooks changes instead of every result. "
+                   "Home Assistant also gets visits and a picture");
   command.add_flag(
       "--pause", arguments->pauses,
       "Disconnect the named cameras of the site, or all, and keep their zones and options. --unset pause resumes them");

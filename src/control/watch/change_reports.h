@@ -1,5 +1,5 @@
 // What `watch --changes` means for a site's files: a motion filter in its models of images, and fewer events for Home
-// Assistant. Pure.
+// Assistant. sink_edits.h has the other sinks. Pure.
 #pragma once
 
 #include <string>

@@ -61,6 +61,8 @@ std::optional<std::size_t> changes_entry(const std::vector<Keys>& entries, const
   return std::nullopt;
 }
 
+bool is_remote(const AnswerSink& sink) { return sink.kind == AnswerSink::Kind::kMqtt || sink.kind == AnswerSink::Kind::kPost; }
+
 // An entry with the destination of a given sink.
 struct SinkMatch {
   std::size_t index = 0;
@@ -75,6 +77,7 @@ Keys given_keys(const Site& site, std::size_t sink) {
   Keys given = keys_of(sink_yaml(site.sinks[sink]));
   for (const auto& [position, key] : site.typed_sink_keys)
     if (position == sink) given.try_emplace(key);
+  if (asks_for_every_result(site, sink)) given["changes"] = "false";
   return given;
 }
 
@@ -280,9 +283,13 @@ Status put_sinks(FleetText& text, const std::string& folder, const Site& site, c
   for (std::size_t i = 0; i < site.sinks.size(); ++i) {
     const AnswerSink& sink = site.sinks[i];
     const std::vector<Keys> before = text.entries(text.sinks_key());
+    const std::set<std::size_t> others = claimed;
     TIDELINE_CHECK_OK(site.has_home_assistant && &sink == &site.sinks.back()
                           ? put_home_assistant(text, sink, tasks, claimed)
                           : put_sink(text, folder, sink, given_keys(site, i), tasks, claimed));
+    for (const std::size_t entry : claimed)
+      if (!others.contains(entry) && asks_for_every_result(site, i))
+        TIDELINE_CHECK_OK(text.set(text.sinks_key(), entry, {"changes"}, "false"));
     const std::vector<Keys> after = text.entries(text.sinks_key());
     const char* const change = after.size() > before.size() ? "added" : "changed";
     if (after != before || !tasks.empty())
@@ -328,6 +335,37 @@ Result<bool> remove_home_assistant(FleetText& text, bool has_changes, const Task
     if (const auto changes = changes_entry(entries, entries[i]); changes && has_changes) indices.insert(*changes);
   }
   return withdraw_sinks(text, indices, tasks);
+}
+
+Status send_only_changes(FleetText& text, std::vector<std::string>& notes) {
+  const std::vector<Keys> entries = text.entries(text.sinks_key());
+  for (std::size_t i = 0; i < entries.size(); ++i) {
+    const std::optional<AnswerSink> sink = sink_of(entries[i]);
+    if (!sink || !is_remote(*sink) || sink->wants_visits() || entries[i].contains("changes")) continue;
+    // Home Assistant's topic has its own rule, and changes_entry() would take this entry for a part of it.
+    const auto has_its_topic = [&](const Keys& other) {
+      return is_home_assistant(other) && share_broker(other, entries[i]) &&
+             value_of(other, "topic") == value_of(entries[i], "topic");
+    };
+    if (std::ranges::any_of(entries, has_its_topic)) continue;
+    TIDELINE_CHECK_OK(text.set(text.sinks_key(), i, {"changes"}, "true"));
+    notes.push_back(
+        fmt::format("the sink {} gets only changes; give it `changes: false` for every result", answers::sink_name(*sink)));
+  }
+  return {};
+}
+
+bool has_remote_changes(const FleetText& text) {
+  return std::ranges::any_of(text.entries(text.sinks_key()), [](const Keys& entry) {
+    const std::optional<AnswerSink> sink = sink_of(entry);
+    return sink && is_remote(*sink) && sink->filter.changes;
+  });
+}
+
+bool asks_for_every_result(const Site& site, std::size_t sink) {
+  const auto [first, last] = site.typed_sink_keys.equal_range(sink);
+  return is_remote(site.sinks[sink]) && !site.sinks[sink].filter.changes &&
+         std::any_of(first, last, [](const auto& typed) { return typed.second == "changes"; });
 }
 
 bool has_home_assistant(const FleetText& text) { return std::ranges::any_of(text.entries(text.sinks_key()), is_home_assistant); }

@@ -30,6 +30,12 @@ struct HomeAssistantEvents {
 };
 // Changes only what differs between the two, so the user's other settings stay.
 Status set_home_assistant_events(FleetText& text, const HomeAssistantEvents& before, const HomeAssistantEvents& after);
+// For --changes: gives `changes: true` to the brokers and webhooks that would get every result, unless they say `changes: false`.
+Status send_only_changes(FleetText& text, std::vector<std::string>& notes);
+// Whether a broker or webhook has `changes: true`.
+bool has_remote_changes(const FleetText& text);
+// Whether the command line gives that sink `changes: false`, which its entry must then keep.
+bool asks_for_every_result(const Site& site, std::size_t sink);
 bool has_home_assistant(const FleetText& text);
 
 }  // namespace tideline::watch

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "control/watch/fleet_text.h"
+#include "control/watch/sink_edits.h"
 #include "core/base/address_parts.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
@@ -287,7 +288,11 @@ std::string fleet_yaml(const Site& site) {
   if (const TaskSpec::Second& then = site.task.then; !then.model.empty())
     text += model_yaml(site.second_entry, then.model, then.config);
   if (!site.sinks.empty()) text += "events:\n";
-  for (const AnswerSink& sink : site.sinks) text += fmt::format("  - {}\n", sink_yaml(sink));
+  for (std::size_t i = 0; i < site.sinks.size(); ++i) {
+    std::string entry = sink_yaml(site.sinks[i]);
+    if (asks_for_every_result(site, i)) entry.insert(entry.size() - 1, ", changes: false");
+    text += fmt::format("  - {}\n", entry);
+  }
   text += "tasks:\n";
   for (const Source& source : site.sources) text += task_yaml(site, source, site.sources.size() > 1);
   return text;

@@ -459,6 +459,11 @@ class SiteEditor {
     const HomeAssistantEvents before = home_assistant_events(stored_.fleet, had_sink && stored_.settings.reports_changes),
                               after = home_assistant_events(fleet, settings_.reports_changes);
     TIDELINE_CHECK_OK(set_home_assistant_events(text_, before, after));
+    if (settings_.reports_changes && (site_.reports_changes || !site_.sinks.empty()))
+      TIDELINE_CHECK_OK(send_only_changes(text_, imported_.notes));
+    // The user may have written that key, so it is not taken back.
+    if (!settings_.reports_changes && has_remote_changes(text_))
+      imported_.notes.emplace_back("sinks with `changes: true` keep it; give them again with `changes: false` for every result");
     if (has_home_assistant(text_) && before.picture && !after.picture)
       imported_.notes.emplace_back("Home Assistant gets no picture any more");
     if (settings_.reports_changes == stored_.settings.reports_changes) return {};

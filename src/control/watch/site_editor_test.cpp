@@ -282,6 +282,28 @@ TEST_F(SiteEdits, ChangesFollowTheSourcesAndTheirPrivacy) {
   EXPECT_FALSE(answers::read_site_id(path("home")).value().is_sparse);
 }
 
+TEST_F(SiteEdits, ChangesCoverEveryRemoteSinkThatDoesNotAskForAllResults) {
+  const auto with_changes = [&] {
+    std::string marks;
+    const fleet::Fleet stored = fleet();
+    for (const answers::AnswerSink& sink : stored.answers) marks += sink.filter.changes ? 'c' : '-';
+    return marks;
+  };
+  ASSERT_EQ(watch({.model = "net",
+                   .sources = {kDoor},
+                   .sinks = {"mqtt://192.0.2.40", "{post: 'http://192.0.2.41/all', changes: false}", "{file: seen.jsonl}",
+                             "{post: 'http://192.0.2.42/door', format: ntfy}"}}),
+            "");
+  EXPECT_EQ(with_changes(), "----");
+  ASSERT_EQ(watch({.changes = true}), "");
+  EXPECT_EQ(with_changes(), "c---");
+  ASSERT_EQ(watch({.sinks = {"http://192.0.2.43/later", "{mqtt: '192.0.2.44:1883', changes: false}"}}), "");
+  EXPECT_EQ(with_changes(), "c---c-");
+  ASSERT_EQ(watch({.sinks = {"{post: 'http://192.0.2.43/later', changes: false}"}}), "");
+  ASSERT_EQ(watch({.changes = true}), "");
+  EXPECT_EQ(with_changes(), "c-----");
+}
+
 TEST_F(SiteEdits, ARateThatTheFirstReleaseHasLoweredReturns) {
   const std::string stored = std::string(std::getenv("TIDELINE_SOURCE_DIR")) + "/tests/stored/site-folder-1-whole";
   std::filesystem::copy(stored, path("home"), std::filesystem::copy_options::recursive);
