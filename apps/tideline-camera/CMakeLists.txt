@@ -3,7 +3,7 @@ if(NOT TIDELINE_CAMERAS)
   return()
 endif()
 add_executable(tideline-camera changed_blocks.cpp decode.cpp demuxer.cpp display.cpp gop_filter.cpp hand_on.cpp hardware.cpp
-  http_camera.cpp main.cpp microphone.cpp orders.cpp picture.cpp rtsp_replies.cpp session.cpp sound_track.cpp sound_writer.cpp
+  http_camera.cpp main.cpp microphone.cpp orders.cpp packet_copy.cpp picture.cpp rtsp_replies.cpp session.cpp sound_track.cpp sound_writer.cpp
   ffmpeg_tls.cpp key_check.cpp scaled_coder.cpp stream.cpp teller.cpp trouble.cpp yuv_input.cpp)
 target_link_libraries(tideline-camera PRIVATE
   tideline_flags tideline_base tideline_camera tideline_image tideline_input tideline_http_client ffmpeg fmt::fmt OpenSSL::Crypto)

@@ -17,12 +17,12 @@ std::uint64_t any_number() {
 
 }  // namespace
 
-std::optional<HandOn> HandOn::make(const AVStream& stream, const AVCodecContext& decoder, bool only_keys) {
+std::optional<HandOn> HandOn::make(const AVStream& stream, const AVCodecContext& decoder, bool may_reorder) {
   const AVCodecParameters& told = *stream.codecpar;
   const bool is_h264 = told.codec_id == AV_CODEC_ID_H264;
   const auto setup_bytes = static_cast<std::size_t>(std::max(told.extradata_size, 0));
   if ((!is_h264 && told.codec_id != AV_CODEC_ID_HEVC) || setup_bytes > limits::kVideoSetupBytesMax ||
-      (!only_keys && std::max(decoder.has_b_frames, told.video_delay) > 0))
+      (!may_reorder && std::max(decoder.has_b_frames, told.video_delay) > 0))
     return std::nullopt;
   HandOn made(is_h264 ? VideoPiece::Codec::kH264 : VideoPiece::Codec::kH265,
               std::string(reinterpret_cast<const char*>(told.extradata), setup_bytes));

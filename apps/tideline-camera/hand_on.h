@@ -13,11 +13,13 @@ namespace tideline::camera {
 class HandOn {
  public:
   // `decoder`: opened for the stream. Nothing when its pictures have to be made here: another codec, or frames that are shown in
-  // another order than they are sent in, unless key frames are all that is wanted.
-  static std::optional<HandOn> make(const AVStream& stream, const AVCodecContext& decoder, bool only_keys);
+  // another order than they are sent in, unless `may_reorder`.
+  static std::optional<HandOn> make(const AVStream& stream, const AVCodecContext& decoder, bool may_reorder);
 
   // The packet as a piece. Nothing when it does not even say the size of its pictures.
   std::optional<std::string> piece_of(const AVPacket& packet);
+  // The number of the next piece.
+  std::uint64_t next() const { return next_; }
 
  private:
   struct FreeParser {

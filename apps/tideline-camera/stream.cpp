@@ -11,6 +11,7 @@
 #include "display.h"
 #include "gop_filter.h"
 #include "hand_on.h"
+#include "packet_copy.h"
 #include "picture.h"
 #include "trouble.h"
 
@@ -109,6 +110,8 @@ class Stream {
     const int error = avcodec_open2(decoder_.get(), codec, nullptr);
     if (error >= 0 && session_.settings().video && !has_packets_)
       hand_on_ = HandOn::make(*stream_, *decoder_, session_.settings().key_frames);
+    if (error >= 0 && session_.settings().keeps_video && !has_packets_)
+      if (auto pieces = HandOn::make(*stream_, *decoder_, true)) copy_.emplace(std::move(*pieces));
     return error;
   }
 
@@ -141,6 +144,7 @@ class Stream {
       deliver(pictures, time);
       return check_stillness(pictures.jpeg);
     }
+    if (copy_) copy_->add(packet, session_.teller());
     const GopFilter::Use use = filter_.judge(packet, time, pace_, is_behind);
     if (!filter_.has_seen_key())
       session_.reject("the camera sends video, but no key frame yet: shorten its key frame (I-frame) interval", 0);
@@ -236,6 +240,9 @@ class Stream {
     const auto pictures = writer_.write(*pixels, display, session_.orders().outputs());
     // An unusable picture does not use up its turn: the next frame is tried.
     if (!pictures) return session_.reject(unusable_picture(pictures.error()));
+    if (!display.is_as_stored()) copy_.reset();
+    if (const auto number = copy_ ? copy_->number_of(frame, decoder_->has_b_frames > 0) : std::nullopt)
+      session_.teller().shown(*number);
     deliver(*pictures, time);
     if (is_live_) check_stillness(fingerprint(*pixels));
   }
@@ -310,7 +317,8 @@ class Stream {
   PictureWriter writer_;
   std::optional<HandOn> hand_on_;  // set: frames go on as they are
   bool is_display_known_ = false;  // ... and a frame has shown that they may
-  double tick_ = 1;                // of the stream's timestamps, in seconds
+  std::optional<PacketCopy> copy_;
+  double tick_ = 1;  // of the stream's timestamps, in seconds
   double frame_seconds_ = kUsualFrameSeconds;
   double packet_time_ = 0;   // of the last packet
   bool has_waited_ = false;  // for it

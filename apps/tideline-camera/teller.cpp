@@ -17,7 +17,7 @@ constexpr std::chrono::seconds kSilenceMost{5};
 }  // namespace
 
 void Teller::frame(const Pictures& pictures, std::int64_t taken_ms) {
-  for (const ScaledFrame& scaled : pictures.scaled) say(Message::Kind::kScaled, 0, *scaled.png, '\n' + scaled.scale);
+  for (const ScaledFrame& each : pictures.scaled) scaled(each);
   say(pictures.is_whole ? Message::Kind::kFrame : Message::Kind::kHead, taken_ms, pictures.jpeg);
 }
 

@@ -27,6 +27,8 @@ class Teller {
   void video(std::string_view piece, bool is_due, std::int64_t taken_ms) {
     say(is_due ? Message::Kind::kVideo : Message::Kind::kBetween, taken_ms, piece);
   }
+  void shown(std::uint64_t packet) { say(Message::Kind::kShown, static_cast<std::int64_t>(packet), {}); }
+  void scaled(const ScaledFrame& frame) { say(Message::Kind::kScaled, 0, *frame.png, '\n' + frame.scale); }
   // A block as runtime/camera/sound_block.h writes it.
   void sound(std::string_view block, std::int64_t taken_ms) { say(Message::Kind::kSound, taken_ms, block); }
   void coded(std::string_view bytes, Nanos took) { say(Message::Kind::kCoded, took.count(), bytes); }

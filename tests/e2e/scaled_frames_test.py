@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import signal
+import subprocess
 import time
 import unittest
 import urllib.request
@@ -58,7 +59,7 @@ class ScaledFrames(Case):
         nodes = [{"name": name, "tier": tier, "address": self.new_node(name, "--cameras", "cameras.yaml").start().address}
                  for name, tier in (("gateway", "edge"), ("server", "cloud"))]
         write_json(self.folder / "site.yaml", {"version": 2, "source": "gateway", "nodes": nodes, "links": [
-            {"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}]})
+            {"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms", "metered": False}]})
 
     def log(self, name):
         return "\n".join(line for line in self.lines if line.startswith(f"{name}: "))
@@ -85,6 +86,31 @@ class ScaledFrames(Case):
         self.assertLess(json.loads(done.stdout)["stages"][0]["bytes"], 64 * 36 * 3 / 3)
         self.check_boxes()
         self.assertIn("expected one of vaapi", self.tideline(*run, "--hwaccel", "gpu", exit_code=3).stderr)
+
+    def test_a_link_carries_the_cameras_own_video_if_that_is_smaller(self):
+        # Its texture makes each JPEG large, and costs video only once in each group of pictures.
+        scene = Image.fromarray(numpy.random.default_rng(1).integers(0, 255, (36, 64), numpy.uint8)).resize(SIZE).convert("RGB")
+        scene.paste((230, 20, 20), SQUARE)
+        scene.save(self.folder / "textured.png")
+        subprocess.run("ffmpeg -nostdin -v error -loop 1 -r 20 -i textured.png -frames:v 40 -pix_fmt yuv420p -crf 40 group.mp4 && "
+                       "ffmpeg -nostdin -v error -stream_loop 300 -i group.mp4 -c copy door.mp4", shell=True, check=True, cwd=self.folder)
+        write_json(self.folder / "fleet.yaml", {
+            "version": 1, "cluster": "site.yaml", "events": [{"file": "events.jsonl"}],
+            "models": [{"name": "m", "file": "m.onnx", "config": "letterbox.yaml"}],
+            "tasks": [{"name": "a", "model": "m", "source": "gateway", "rate": "20/s", "deadline": "20s", "frames": "door.mp4",
+                       "allowed_cuts": [0]}]})
+        self.new_command("fleet up fleet.yaml --page off --profile-time 0.1").start()
+        self.wait_for("no events", self.events)
+
+        def task():
+            return self.tideline("fleet status fleet.yaml -o json").json()["tasks"][0]
+
+        self.wait_for("the link carries JPEGs", lambda: [route["codec"] for route in task()["routes"]] == ["video"])
+        known = len(self.events())
+        self.wait_for("no events of video", lambda: len(self.events()) > known + 60)
+        self.assertEqual(task()["failed"], 0)
+        self.assertNotIn("cannot decode", self.log("fleet"))
+        self.check_boxes()
 
     def test_tasks_share_a_camera_and_get_whole_images_on_demand(self):
         own = {"address": self.camera, "hwaccel": NO_DEVICE, "timeout": "60s"}

@@ -4,7 +4,6 @@
 #include <map>
 
 #include "control/coordinator/route_terms.h"
-#include "core/codec/video.h"
 #include "core/platform/memory_ceiling.h"
 #include "planning/cluster/monthly_budget.h"
 #include "planning/cost/cost.h"
@@ -37,13 +36,6 @@ bool has_spare_memory(const Fleet& site, const FleetProfiles& profiles, std::siz
   // Once for the standby, and at most once more for the parts that admitted plans run there.
   for (const auto& [model, bytes] : by_model) sum += 2 * bytes;
   return sum <= usable_memory(*limit);
-}
-
-std::optional<Standby> fallback_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
-                                     const FleetProfiles& profiles) {
-  const auto is_video_hop = [](const std::string& codec) { return codec == name_of(kVideo) || codec == name_of(kKeyFrames); };
-  if (std::ranges::any_of(plan.codecs, is_video_hop)) return std::nullopt;
-  return gateway_plan(plan, site, std::move(task), cluster, profiles);
 }
 
 std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,

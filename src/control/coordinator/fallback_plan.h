@@ -25,9 +25,6 @@ struct Standby {
 // task's rate there, or else the fastest one.
 std::optional<Standby> gateway_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
                                     const FleetProfiles& profiles);
-// The same beside `plan`. Nothing if frames travel as the camera's video, which cannot be divided between two routes.
-std::optional<Standby> fallback_plan(const Plan& plan, const Fleet& site, FleetTask task, const Cluster& cluster,
-                                     const FleetProfiles& profiles);
 
 // Whether the node could hold all models of the site at once. Otherwise a standby might evict the segments of admitted tasks.
 bool has_spare_memory(const Fleet& site, const FleetProfiles& profiles, std::size_t node);

@@ -24,6 +24,8 @@ constexpr double kCoresChange = 1.1;
 constexpr double kCoresChangeMin = 0.002;
 // Sizes are rounded to this many steps for each doubling, so that similar cameras share their profiles.
 constexpr double kJpegBytesSteps = 4;
+// Of a task's deadline.
+constexpr double kKeyFrameShare = 0.25;
 constexpr Bytes kCameraFileBytesMax = 4096;
 // What every camera sends while costs are frozen.
 constexpr double kNominalFramesPerS = 25;
@@ -47,6 +49,23 @@ Bytes rounded_jpeg_bytes(Bytes bytes) {
   return std::min<Bytes>(static_cast<Bytes>(std::exp2(step / kJpegBytesSteps)), limits::kImageFileBytesMax);
 }
 
+// Rounded, and as `before` unless it has changed notably.
+Bytes settled_bytes(Bytes now, Bytes before) {
+  return differ_by(static_cast<double>(now), static_cast<double>(before), kJpegBytesChange) ? rounded_jpeg_bytes(now) : before;
+}
+
+// Plans count the mean size of a request, so a key frame must leave most of the deadline on every link from the source.
+bool may_forward_video(const Fleet& fleet, const FleetTask& task, const camera::CameraLoad& load) {
+  if (!load.video || !load.format.is_scaled || task.sources.size() > 1 || task.max_loss) return false;
+  // A gateway behind the source could run the model, and would then have to decode the video a second time.
+  if (fleet.cluster.nodes[task.sources.front().node].tier == Tier::kDevice) return false;
+  return std::ranges::all_of(fleet.cluster.links, [&](const Link& link) {
+    const Millis key_frame(1e3 * static_cast<double>(load.video->key_frame_bytes) / link.bytes_per_s);
+    return static_cast<std::size_t>(link.from) != task.sources.front().node || key_frame <= kKeyFrameShare * task.time_left() ||
+           load.video->key_frame_bytes <= load.format.jpeg_bytes;
+  });
+}
+
 // The node that shares this machine's cores, preferably the task's source.
 std::optional<std::size_t> node_on_this_machine(const std::vector<std::size_t>& own_nodes, const FleetTask& task) {
   for (const FleetSource& source : task.sources)
@@ -57,14 +76,17 @@ std::optional<std::size_t> node_on_this_machine(const std::vector<std::size_t>& 
 }  // namespace
 
 std::string write_camera_load(const camera::CameraLoad& load) {
-  return nlohmann::ordered_json{{"tideline_camera", 1},
-                                {"width", load.format.width},
-                                {"height", load.format.height},
-                                {"scaled", load.format.is_scaled},
-                                {"jpeg_bytes", load.format.jpeg_bytes},
-                                {"decode_cores", load.cores}}
-             .dump() +
-         "\n";
+  nlohmann::ordered_json json{{"tideline_camera", 1},
+                              {"width", load.format.width},
+                              {"height", load.format.height},
+                              {"scaled", load.format.is_scaled},
+                              {"jpeg_bytes", load.format.jpeg_bytes},
+                              {"decode_cores", load.cores}};
+  if (load.video && load.video->bytes_per_s > 0) {
+    json["video_bytes_per_s"] = load.video->bytes_per_s;
+    json["key_frame_bytes"] = load.video->key_frame_bytes;
+  }
+  return json.dump() + "\n";
 }
 
 Result<camera::CameraLoad> parse_camera_load(std::string_view json, std::string_view name) {
@@ -77,12 +99,16 @@ Result<camera::CameraLoad> parse_camera_load(std::string_view json, std::string_
   TIDELINE_TRY(const bool is_scaled, map.boolean_or("scaled", false));
   TIDELINE_TRY(const std::int64_t bytes, map.integer("jpeg_bytes", 0, limits::kImageFileBytesMax));
   TIDELINE_TRY(const double cores, map.number("decode_cores", {.min = 0, .max = camera::kDecoderCoresMax}));
+  TIDELINE_TRY(const std::int64_t video, map.integer_or("video_bytes_per_s", 0, 0, limits::kImageFileBytesMax));
+  TIDELINE_TRY(const std::int64_t key_frame, map.integer_or("key_frame_bytes", 0, 0, limits::kImageFileBytesMax));
   TIDELINE_CHECK_OK(map.finish());
+  const camera::VideoRate rate{static_cast<Bytes>(video), static_cast<Bytes>(key_frame)};
   return camera::CameraLoad{.format = {.width = static_cast<std::uint32_t>(width),
                                        .height = static_cast<std::uint32_t>(height),
                                        .is_scaled = is_scaled,
                                        .jpeg_bytes = static_cast<Bytes>(bytes)},
-                            .cores = cores};
+                            .cores = cores,
+                            .video = video > 0 ? std::optional(rate) : std::nullopt};
 }
 
 bool has_camera_load(const FleetTask& task) {
@@ -115,9 +141,13 @@ bool CameraLoads::observe(const Fleet& fleet, const FleetTask& task, const camer
   camera::CameraLoad& known = loads_[load_file_of(fleet, task)];
   const camera::CameraLoad before = known;
   known.format = load.format;
-  const bool have_bytes_changed =
-      differ_by(static_cast<double>(load.format.jpeg_bytes), static_cast<double>(before.format.jpeg_bytes), kJpegBytesChange);
-  known.format.jpeg_bytes = have_bytes_changed ? rounded_jpeg_bytes(load.format.jpeg_bytes) : before.format.jpeg_bytes;
+  known.format.jpeg_bytes = settled_bytes(load.format.jpeg_bytes, before.format.jpeg_bytes);
+  if (load.video) {
+    const camera::VideoRate was = before.video.value_or(camera::VideoRate{});
+    known.video = {settled_bytes(load.video->bytes_per_s, was.bytes_per_s),
+                   settled_bytes(load.video->key_frame_bytes, was.key_frame_bytes)};
+    if (known.video->bytes_per_s == 0) known.video.reset();
+  }
   const Millis nominal = nominal_coding_time(Bytes{load.format.width} * load.format.height);
   const double cores = measured_or_frozen(load.cores, kNominalFramesPerS * nominal.count() / 1e3);
   const bool have_cores_changed = differ_by(cores, known.cores, kCoresChange) && std::abs(cores - known.cores) > kCoresChangeMin;
@@ -146,6 +176,7 @@ void CameraLoads::apply(const Fleet& fleet, const std::vector<FleetTask*>& tasks
   }
   for (const auto& [task, load] : known) {
     task->camera = {.format = load.format};
+    if (may_forward_video(fleet, *task, load)) task->camera.video_bytes_per_s = load.video->bytes_per_s;
     if (load.cores <= 0) continue;
     if (task->frames.kind == FrameOrigin::Kind::kCamera) {
       for (const FleetSource& source : task->sources) task->camera.decoding.emplace_back(source.node, load.cores);

@@ -66,6 +66,28 @@ TEST(CameraLoads, OnlyAClearDifferenceIsAChange) {
   EXPECT_TRUE(changes(960, 130'000, 0.1));
 }
 
+TEST(CameraLoads, VideoIsForwardedIfItsKeyFramesLeaveTheDeadline) {
+  Fleet fleet = fleet_with_cameras("127.0.0.1");
+  fleet.cluster.nodes[0].tier = Tier::kEdge;
+  fleet.cluster.links.push_back({.from = NodeId{0}, .to = NodeId{1}, .bytes_per_s = 1e6, .host = {}});
+  fleet.tasks[0].deadline = Millis(1000);
+  fleet.tasks[1].deadline = Millis(200);
+  camera::CameraLoad load = kVideoLoad;
+  load.video = camera::VideoRate{.bytes_per_s = 32'768, .key_frame_bytes = 131'072};
+  EXPECT_EQ(parse_camera_load(write_camera_load(load), "camera.json").value(), load);
+  CameraLoads loads;
+  const auto planned_after = [&](const std::optional<camera::VideoRate>& video) {
+    load.video = video;
+    for (const FleetTask& task : fleet.tasks) (void)loads.observe(fleet, task, load);
+    apply_to_all(loads, fleet);
+    return fleet.tasks[0].camera.video_bytes_per_s;
+  };
+  EXPECT_EQ(planned_after(camera::VideoRate{32'768, 131'072}), 32'768U);
+  EXPECT_EQ(fleet.tasks[1].camera.video_bytes_per_s, 0U);
+  EXPECT_EQ(planned_after(std::nullopt), 32'768U) << "the camera has reconnected";
+  EXPECT_EQ(planned_after(camera::VideoRate{}), 0U);
+}
+
 TEST(CameraLoads, AFileBeyondTheLimitsOfImagesIsRefused) {
   camera::CameraLoad load = kVideoLoad;
   EXPECT_EQ(parse_camera_load(write_camera_load(load), "camera.json").value(), load);

@@ -26,7 +26,8 @@ Result<std::shared_ptr<SharedFrames>> SharedFrames::open(const FrameOrigin& orig
                                         .timeout = origin.timeout,
                                         .logs = false,
                                         .hwaccel = origin.hwaccel,
-                                        .demand = demand};
+                                        .demand = demand,
+                                        .keeps_video = true};
   // Camera::open() reports a file that is missing.
   std::error_code ignored;
   const bool is_video = is_camera && camera::address_kind(origin.text) == camera::AddressKind::kFile &&
@@ -184,6 +185,7 @@ void SharedFrames::take_from(camera::Camera& camera) {
   const std::lock_guard lock(mutex_);
   state_.bad = seen.bad;
   state_.load.cores = seen.load.cores;
+  state_.load.video = seen.load.video;
   state_.has_ended = seen.has_ended;
   if (seen.has_ended) changed_.notify_all();
 }

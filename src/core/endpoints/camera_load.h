@@ -3,6 +3,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <optional>
 
 #include "core/base/units.h"
 
@@ -16,9 +17,17 @@ struct FrameFormat {
   auto operator<=>(const FrameFormat&) const = default;
 };
 
+// Of the camera's own stream. Both are 0 if that cannot be forwarded.
+struct VideoRate {
+  Bytes bytes_per_s = 0;
+  Bytes key_frame_bytes = 0;
+  bool operator==(const VideoRate&) const = default;
+};
+
 struct CameraLoad {
   FrameFormat format = {};
-  double cores = 0;  // of the decoder process; 0: not measured yet
+  double cores = 0;                     // of the decoder process; 0: not measured yet
+  std::optional<VideoRate> video = {};  // nothing: not measured yet
   bool operator==(const CameraLoad&) const = default;
 };
 

@@ -8,7 +8,8 @@
 namespace tideline {
 
 bool RefusedVideo::learn(const Error& failure, std::string_view codec) {
-  if (is_refused_ || failure.code != ErrorCode::kUnsupported || !names_scaled_video(codec)) return false;
+  if (is_refused_ || failure.code != ErrorCode::kUnsupported || (!names_scaled_video(codec) && codec != name_of(kVideo)))
+    return false;
   is_refused_ = true;
   return true;
 }

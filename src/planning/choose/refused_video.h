@@ -14,6 +14,7 @@ class RefusedVideo {
  public:
   // Takes the failure of a plan that used `codec`. Returns whether that has newly ruled out video.
   bool learn(const Error& failure, std::string_view codec);
+  bool is_refused() const { return is_refused_; }
   void remove_from(LossyOptions& lossy) const;
 
  private:

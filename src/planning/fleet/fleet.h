@@ -115,6 +115,7 @@ struct PrivateParties {
 struct TaskCamera {
   camera::FrameFormat format = {};                            // width 0: its frames are planned like the model's sample
   std::vector<std::pair<std::size_t, double>> decoding = {};  // nodes whose machines run its decoder, and the cores that it takes
+  Bytes video_bytes_per_s = 0;  // of its own stream, which may cross the uplink instead of JPEGs; 0: it may not
   auto operator<=>(const TaskCamera&) const = default;
 };
 

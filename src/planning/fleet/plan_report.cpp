@@ -53,7 +53,7 @@ class TaskReport {
       TIDELINE_TRY(const Millis time, alone_once(task, route));
       plan.predicted = std::max(plan.predicted.value_or(Millis(0)), time);
     }
-    if (video_bytes(task) > 0) plan.carriages = carriages_of(task, routes.front());
+    if (task.frames.is_on_node() && video_bytes(task) > 0) plan.carriages = carriages_of(task, routes.front());
     return plan;
   }
 

@@ -196,6 +196,8 @@ Result<SiteInstance> unchecked_site_instance(const Fleet& fleet, const FleetProf
 
 double video_bytes(const FleetTask& task) {
   const FrameOrigin& frames = task.frames;
+  // This process decodes such a camera too, so its gates and sinks have their images.
+  if (task.camera.video_bytes_per_s > 0) return static_cast<double>(task.camera.video_bytes_per_s) / task.rate_hz;
   const auto wants_pictures = [](const answers::AnswerSink& place) { return place.wants_pictures(); };
   if (task.has_image_gates || std::any_of(task.answers.begin(), task.answers.end(), wants_pictures)) return 0;
   if (frames.key_frame_bytes > 0) return static_cast<double>(frames.key_frame_bytes);

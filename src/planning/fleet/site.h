@@ -48,7 +48,7 @@ struct PictureForm {
   double bytes = 0;  // of one request
 };
 PictureForm picture_form(const FleetTask& task, const Profile& profile);
-// Bytes of one request of the task as video; 0: it has none, or its answers want pictures, which are made where the camera is.
+// Bytes of one request of the task as video; 0: it has none, or a node reads the camera and must decode it for gates or sinks.
 double video_bytes(const FleetTask& task);
 // How what a task's first blocks leave crosses to the cloud: in the task's codec where the gateway's profile says that it is
 // smaller then and that the answer keeps to the task's tolerance; otherwise, and for the input, as it is.

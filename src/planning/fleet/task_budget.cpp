@@ -7,6 +7,7 @@
 
 #include "planning/choose/lossy_options.h"
 #include "planning/choose/scene_variant.h"
+#include "planning/fleet/site.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/plan/image_cuts.h"
 
@@ -48,7 +49,12 @@ double sparse_factor(const FleetTask& task, const TaskRoute& route, double rate_
   // The busiest two seconds of a street scene took 1.24 times the mean of its sample. A full uplink does not catch up.
   constexpr double kBusySceneFactor = 1.25;
   const LossyOption* const option = option_at(task, route.variant, route.blocks);
-  return option == nullptr ? 1 : kBusySceneFactor * std::pow(std::max(1.0, task.lossy.rate_hz / rate_hz), option->growth);
+  if (option == nullptr) {
+    // Each replica would need the camera's whole stream, so replicas get JPEGs.
+    const bool is_video_replica = task.camera.video_bytes_per_s > 0 && route.blocks == 0 && rate_hz < task.rate_hz;
+    return is_video_replica ? std::max(1.0, static_cast<double>(task.camera.format.jpeg_bytes) / video_bytes(task)) : 1;
+  }
+  return kBusySceneFactor * std::pow(std::max(1.0, task.lossy.rate_hz / rate_hz), option->growth);
 }
 
 std::string codec_key(const FleetTask& task) {

@@ -282,7 +282,6 @@ std::string replicas_conflict(const FleetTask& task) {
   if (task.node) return "it is pinned to one node";
   if (task.frames.is_on_node())
     return "a node sends all frames of its camera along one route; give the camera's address under `frames` instead";
-  if (video_bytes(task) > 0) return "video is decoded in order on one node";
   if (task.has_state) return "each request needs the state from the previous one";
   if (task.sources.size() > 1) return "it has several sources";
   return "";

@@ -35,6 +35,7 @@
 #include "runtime/camera/camera_link.h"
 #include "runtime/camera/frame_format.h"
 #include "runtime/camera/frame_scale.h"
+#include "runtime/camera/frame_video.h"
 #include "runtime/camera/known_keys.h"
 #include "runtime/camera/login_retry.h"
 #include "runtime/camera/program.h"
@@ -52,6 +53,8 @@ constexpr std::chrono::seconds kLoadTimeMin{3};
 constexpr int kFramePipeBytes = 256 * 1024;
 // A scene changes slowly.
 constexpr std::chrono::seconds kWeighPeriod{10};
+// After so many pictures in a row without their packets, the stream counts as one that cannot be forwarded.
+constexpr std::uint64_t kPicturesWithoutVideoMax = 32;
 
 // Of all threads of a child; 0 if it has gone.
 Nanos processor_time_of(pid_t child) {
@@ -360,6 +363,17 @@ class Camera::Reader {
       state_.load.cores = cores;
   }
 
+  // With the mutex. Of the picture that has just arrived.
+  std::shared_ptr<const FrameVideo> take_video() {
+    if (!settings_.keeps_video) return nullptr;
+    const std::optional<std::uint64_t> shown = std::exchange(life_.shown, std::nullopt);
+    std::shared_ptr<const FrameVideo> video = shown ? life_.history.video_of(*shown) : nullptr;
+    life_.without_video = video ? 0 : life_.without_video + 1;
+    if (life_.without_video > kPicturesWithoutVideoMax) state_.load.video = VideoRate{};
+    if (video) state_.load.video = life_.history.rate();
+    return video;
+  }
+
   // Plans need the size of the JPEGs also while frames stay on this machine, so one is encoded now and then.
   void weigh_scaled_frames(std::string_view head) {
     if (const SteadyTime now = std::chrono::steady_clock::now(); now - life_.weighed > kWeighPeriod) {
@@ -401,7 +415,13 @@ class Camera::Reader {
       log(LogLevel::kWarning, fmt::format("{}: {}", shown_, terminal_safe(message.bytes)));
     const std::lock_guard lock(mutex_);
     switch (message.kind) {
-      case Message::Kind::kBetween: (void)video_.add(std::move(message.bytes), false, message.number); return;
+      case Message::Kind::kBetween:
+        if (settings_.keeps_video)
+          life_.history.add(std::move(message.bytes), std::chrono::steady_clock::now());
+        else
+          (void)video_.add(std::move(message.bytes), false, message.number);
+        return;
+      case Message::Kind::kShown: life_.shown = static_cast<std::uint64_t>(message.number); return;
       case Message::Kind::kFrame:
       case Message::Kind::kHead:
       case Message::Kind::kVideo:
@@ -410,7 +430,8 @@ class Camera::Reader {
           newest_ = {.bytes = std::move(message.bytes),
                      .taken_ms = message.number,
                      .scaled = std::exchange(life_.scaled, {}),
-                     .is_whole = message.kind == Message::Kind::kFrame};
+                     .is_whole = message.kind == Message::Kind::kFrame,
+                     .video = take_video()};
         else if (!video_.add(std::move(message.bytes), true, message.number))
           return;
         ++state_.frames;
@@ -483,6 +504,9 @@ class Camera::Reader {
     std::map<std::size_t, Bytes> jpeg_bytes = {};  // of scaled frames, by the size of their PNG
     SteadyTime weighed = {};
     std::optional<std::pair<SteadyTime, Nanos>> first_frame = {};  // its arrival, and the processor time until then
+    VideoHistory history = {};
+    std::optional<std::uint64_t> shown = {};  // of the frame that comes next
+    std::uint64_t without_video = 0;          // pictures in a row
   };
 
   const CameraSettings settings_;  // with the expanded address, for the program alone

@@ -37,6 +37,8 @@ struct CameraSettings {
   bool sound = false;         // the audio track instead of pictures; the address may then be alsa:DEVICE or an audio file too
   bool real_time = true;      // false: a file is read as fast as its frames or its sound are taken, and nothing is skipped
   std::uint32_t channel = 0;  // of sound, from 1; 0: the mean of all
+  bool keeps_video =
+      false;  // Pictures come with the packets that they were decoded from. Only in real time, and without `video`.
 };
 
 // `address`: as written, with ${NAME}.

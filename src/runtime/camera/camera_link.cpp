@@ -33,6 +33,7 @@ std::uint64_t bytes_max(Message::Kind kind) {
     case Message::Kind::kCoded: return limits::kImageFileBytesMax;
     case Message::Kind::kSound: return kSoundMessageBytesMax;
     case Message::Kind::kSkipped:
+    case Message::Kind::kShown:
     case Message::Kind::kWaiting:
     case Message::Kind::kEnd: break;
   }
@@ -40,14 +41,23 @@ std::uint64_t bytes_max(Message::Kind kind) {
 }
 
 // The third number of the settings.
-enum Content : int { kPictures, kVideoPieces, kSoundInRealTime, kSoundAtOnce, kPicturesAtOnce, kVideoPiecesAtOnce };
+enum Content : int {
+  kPictures,
+  kVideoPieces,
+  kSoundInRealTime,
+  kSoundAtOnce,
+  kPicturesAtOnce,
+  kVideoPiecesAtOnce,
+  kPicturesWithVideo
+};
 
 bool is_sound(int content) { return content == kSoundInRealTime || content == kSoundAtOnce; }
 
 int content_of(const CameraSettings& settings) {
   if (settings.sound) return settings.real_time ? kSoundInRealTime : kSoundAtOnce;
   if (!settings.real_time) return settings.video ? kVideoPiecesAtOnce : kPicturesAtOnce;
-  return settings.video ? kVideoPieces : kPictures;
+  if (settings.video) return kVideoPieces;
+  return settings.keeps_video ? kPicturesWithVideo : kPictures;
 }
 
 Error damaged() { return {ErrorCode::kCorrupt, "the camera process sent an invalid message"}; }
@@ -84,6 +94,7 @@ Result<CameraSettings> parse_settings(std::string_view text) {
   if (!is_good) return Error{ErrorCode::kInvalidArgument, "expected settings as `tideline` writes them"};
   settings.key_frames = key_frames != 0;
   settings.video = content == kVideoPieces || content == kVideoPiecesAtOnce;
+  settings.keeps_video = content == kPicturesWithVideo;
   settings.sound = is_sound(content);
   settings.real_time = content != kSoundAtOnce && content != kPicturesAtOnce && content != kVideoPiecesAtOnce;
   settings.timeout = std::chrono::milliseconds(timeout_ms);
@@ -152,7 +163,7 @@ Result<std::optional<Message>> MessageReader::filled(std::size_t count) {
     const auto length = get<std::uint32_t>(head_.data());
     const auto kind = get<std::uint8_t>(head_.data() + 4);
     message_ = {static_cast<Message::Kind>(kind), get<std::int64_t>(head_.data() + 5), {}};
-    if (kind < 1 || kind > static_cast<std::uint8_t>(Message::Kind::kOtherKey) || length > bytes_max(message_.kind))
+    if (kind < 1 || kind > static_cast<std::uint8_t>(Message::Kind::kShown) || length > bytes_max(message_.kind))
       return damaged();
     message_.bytes.resize(length);
     has_head_ = length > 0;

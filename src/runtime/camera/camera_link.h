@@ -52,6 +52,7 @@ struct Message {
     kCoded = 13,     // number: processor time in ns; bytes: the reply to a CodingRequest (runtime/camera/scaled_video.h)
     kKey = 14,       // bytes: the fingerprint of a TLS key that has passed the check, and is not the known one
     kOtherKey = 15,  // bytes: that of a key that has failed it; the program then ends
+    kShown = 16,     // of the frame that follows; number: that of its packet, which has come as kBetween
   };
   Kind kind = Kind::kWaiting;
   std::int64_t number = 0;

@@ -13,6 +13,8 @@
 
 namespace tideline::camera {
 
+struct FrameVideo;  // frame_video.h
+
 // What is made of each frame of a video. A camera that sends JPEGs is not decoded: its frames are always whole and never scaled.
 struct FrameDemand {
   std::vector<std::string> scales = {};  // runtime/camera/frame_scale.h
@@ -36,7 +38,8 @@ struct Frame {
   std::int64_t taken_ms = 0;  // when the camera took it, since 1970; when it arrived, if the camera does not say
   SteadyTime arrived = {};    // in this process; unset: when it is taken
   std::vector<ScaledFrame> scaled = {};
-  bool is_whole = true;  // false: `bytes` is only the head of a JPEG (runtime/camera/picture_head.h)
+  bool is_whole = true;                               // false: `bytes` is only the head of a JPEG (runtime/camera/picture_head.h)
+  std::shared_ptr<const FrameVideo> video = nullptr;  // with CameraSettings::keeps_video, if it can be decoded elsewhere
 };
 
 struct CameraState {

@@ -119,7 +119,7 @@ TEST(CameraLink, NothingIsTakenFromANumberThatIsTooLarge) {
   };
   for (const std::string& wrong :
        {head(Message::Kind::kFrame, 0, 0xffffffff), head(Message::Kind::kTrouble, 0, 100'000), head(Message::Kind::kEnd, 0, 1),
-        head(static_cast<Message::Kind>(0), 0, 0), head(static_cast<Message::Kind>(16), 0, 0),
+        head(static_cast<Message::Kind>(0), 0, 0), head(static_cast<Message::Kind>(17), 0, 0),
         head(Message::Kind::kDamage, -1, 0), head(Message::Kind::kFrame, 0, 0), message(Message::Kind::kFrame, 0, "no picture"),
         message(Message::Kind::kVideo, 0, "no video")})
     EXPECT_EQ(read_all(wrong, 100).error().code, ErrorCode::kCorrupt);
@@ -146,7 +146,7 @@ TEST(VideoPiece, ArrivesAsItLeftAndNothingElseIsOne) {
   EXPECT_FALSE(parse_video_piece(bytes + "x"));
   for (std::size_t size = 0; size < bytes.size(); ++size) EXPECT_FALSE(parse_video_piece(bytes.substr(0, size))) << size;
   // Version, codec, flag, zeros, and numbers that are too large.
-  for (const std::size_t at : {7, 8, 9, 10, 15, 27, 31, 35}) {
+  for (const std::size_t at : {7, 8, 9, 10, 11, 15, 27, 31, 35}) {
     std::string wrong = bytes;
     wrong[at] = '\x7f';
     EXPECT_FALSE(parse_video_piece(wrong)) << at;

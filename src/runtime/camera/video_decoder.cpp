@@ -29,8 +29,10 @@ Result<std::string> VideoDecoder::picture(std::string_view piece, SteadyTime dea
   if (!checked.begins_anew && next_ != checked.first) return lost;
   next_.reset();
   TIDELINE_TRY(Message reply, program_.ask({}, piece, deadline, cancel));
-  if (reply.kind != Message::Kind::kFrame) return Error{ErrorCode::kCorrupt, printable(reply.bytes)};
+  const bool is_scaled = reply.kind == Message::Kind::kScaled;
+  if (!is_scaled && reply.kind != Message::Kind::kFrame) return Error{ErrorCode::kCorrupt, printable(reply.bytes)};
   next_ = checked.first + checked.frames.size();
+  if (is_scaled) return *scaled_frame_in(std::move(reply.bytes)).png;
   return std::move(reply.bytes);
 }
 

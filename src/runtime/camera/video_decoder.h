@@ -22,7 +22,7 @@ class VideoDecoder {
   // Whether there can be any: starts the program once. kUnsupported says what is missing.
   static Status check();
 
-  // The last frame of a piece as a JPEG, the same bytes that a camera's picture has when it is decoded where the camera is.
+  // The picture of a piece as a JPEG or, with a scale, a PNG: the same bytes as where the camera is.
   // kOverloaded: it builds on frames that are not here, or the program has ended; from a piece that begins anew all goes on.
   // kCorrupt: the piece makes no sense. kDeadlineExceeded, kCancelled: as kOverloaded for what follows.
   Result<std::string> picture(std::string_view piece, SteadyTime deadline, const CancelToken& cancel);

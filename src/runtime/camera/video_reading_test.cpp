@@ -8,6 +8,7 @@
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
 #include "runtime/camera/frame_scale.h"
+#include "runtime/camera/frame_video.h"
 #include "runtime/camera/reading_fixture.h"
 #include "runtime/camera/video_decoder.h"
 #include "runtime/camera/video_piece.h"
@@ -85,6 +86,40 @@ TEST_F(VideoReading, EveryColumnOfEveryWidth) {
     expect_as_ffmpeg_shows(clip("wide.mp4", fmt::format("{}x48", width)));
   }
   expect_as_ffmpeg_shows(clip("odd.avi", "85x47", {"-c:v", "ffv1"}));
+}
+
+TEST_F(VideoReading, KeptPacketsGiveTheSamePixelsElsewhere) {
+  const std::string scale = letterbox_scale(64);
+  for (const auto& [name, options] : std::vector<std::pair<std::string, std::vector<std::string>>>{
+           {"plain.h264", {"-bf", "0"}},
+           {"reordered.mp4", {"-x264-params", "bframes=3:b-adapt=0"}},
+           {"open.mp4", {"-c:v", "libx265", "-x265-params", "log-level=none:b-adapt=0:bframes=3"}}}) {
+    SCOPED_TRACE(name);
+    std::vector<std::string> words{"-f", "lavfi", "-i", "testsrc2=s=160x96:r=100:d=0.6", "-pix_fmt", "yuv420p", "-g", "15"};
+    words.insert(words.end(), options.begin(), options.end());
+    words.push_back(file(name));
+    ffmpeg(words);
+    for (const double rate_hz : {0, 30, 4}) {
+      const auto camera =
+          open({.address = file(name), .rate_hz = rate_hz, .demand = demand_for(scale, false), .keeps_video = true});
+      VideoDecoder decoder;
+      std::optional<std::uint64_t> next;
+      int compared = 0;
+      while (const auto frame = camera->wait(soon(), {})) {
+        const auto piece = frame->video ? frame->video->piece(next, scale) : std::nullopt;
+        if (!piece) continue;
+        const auto picture = decoder.picture(*piece, soon(), {});
+        ASSERT_TRUE(picture) << rate_hz << "/s: " << picture.error().message;
+        EXPECT_TRUE(*picture == *frame->scaled.at(0).png) << rate_hz << "/s, picture " << compared;
+        next = frame->video->end();
+        ++compared;
+      }
+      EXPECT_GT(compared, 0) << rate_hz << "/s";
+    }
+  }
+  const std::string turned = clip("turned.mp4", "96x48");
+  set_matrix(turned, {0, 1, -1, 0});
+  EXPECT_EQ(open({.address = turned, .keeps_video = true})->wait(soon(), {}).value().video, nullptr);
 }
 
 TEST_F(VideoReading, EveryRotationAndMirror) {

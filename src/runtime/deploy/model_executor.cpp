@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/log.h"
+#include "core/codec/video.h"
 #include "core/platform/own_address.h"
 #include "models/load/variants.h"
 #include "models/load/weight_bytes.h"
@@ -33,6 +34,7 @@
 #include "runtime/gating/source_rules.h"
 #include "runtime/multiview/group_executor.h"
 #include "runtime/pipeline/scaled_input.h"
+#include "runtime/pipeline/video_forwarder.h"
 
 namespace tideline {
 namespace {
@@ -215,7 +217,11 @@ Result<std::shared_ptr<ModelExecutor>> ModelExecutor::make(const LoadedModel& lo
 }
 
 std::shared_ptr<Executor> ModelExecutor::executor_of(std::shared_ptr<ClusterClient> client, const Plan& plan) const {
-  auto executor = std::make_shared<CutExecutor>(std::move(client), options_.fetches || options_.loss_check);
+  std::shared_ptr<Executor> executor = std::make_shared<CutExecutor>(std::move(client), options_.fetches || options_.loss_check);
+  if (const auto picture = picture_tensor(loaded_.chain);
+      picture && !plan.codecs.empty() && plan.codecs.front() == name_of(kVideo))
+    executor = std::make_shared<VideoForwarder>(std::move(executor), *picture,
+                                                decodes_any_image(loaded_.chain) ? frame_scale(loaded_) : "");
   if (!options_.loss_check) return executor;
   std::shared_ptr<ServerReference> reference;
   if (options_.loss_check->checks_on_server()) {

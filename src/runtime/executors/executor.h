@@ -25,6 +25,10 @@
 
 namespace tideline {
 
+namespace camera {
+struct FrameVideo;  // runtime/camera/frame_video.h
+}  // namespace camera
+
 // The tensors of a model's cut 0.
 using SharedInputs = std::shared_ptr<const std::vector<Tensor>>;
 inline SharedInputs share_inputs(std::vector<Tensor> inputs) {
@@ -49,8 +53,9 @@ struct FrameInfo {
   bool follows_gap = false;        // readings or sound before this window are missing, or it is the first
   bool is_time_estimated = false;  // `taken_ms` is the arrival of a reading that had waited at a broker
   std::string file = {};           // of a recording: its name, without the folder
-  std::optional<double> position_ms = {};  // ... and where in it the window begins
-  std::string id = {};                     // of a stored window: that of its event, also if it runs twice
+  std::optional<double> position_ms = {};                     // ... and where in it the window begins
+  std::string id = {};                                        // of a stored window: that of its event, also if it runs twice
+  std::shared_ptr<const camera::FrameVideo> video = nullptr;  // the packets that its image was decoded from; null: unknown
 };
 
 struct InferRequest {

@@ -51,7 +51,8 @@ std::optional<FedFrame> CameraFeed::wait(SteadyTime deadline, const CancelToken&
                       .replaced = is_lossless ? 0 : frames_ - before - 1,
                       .snapshot = is_scaled ? std::make_shared<const std::string>(std::move(frame->bytes)) : nullptr,
                       .scaled_value = image_value_,
-                      .has_own_time = is_lossless};
+                      .has_own_time = is_lossless,
+                      .video = is_scaled ? std::move(frame->video) : nullptr};
     }
     ++bad_;
     why_ = std::move(values).error().message;

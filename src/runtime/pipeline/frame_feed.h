@@ -19,6 +19,10 @@
 
 namespace tideline {
 
+namespace camera {
+struct FrameVideo;  // runtime/camera/frame_video.h
+}  // namespace camera
+
 struct FedFrame {
   enum class Kind : std::uint8_t {
     kReplaceable,  // a newer frame may take its place
@@ -44,6 +48,7 @@ struct FedFrame {
   std::optional<double> position_ms = {};
   std::string id = {};
   std::shared_ptr<FrameTicket> ticket = nullptr;
+  std::shared_ptr<const camera::FrameVideo> video = nullptr;  // as in FrameInfo
 };
 
 struct FrameCounts {

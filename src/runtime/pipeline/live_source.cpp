@@ -132,7 +132,8 @@ SourceFrame LiveSource::release(SteadyTime now) {
            .is_time_estimated = frame.is_time_estimated,
            .file = std::move(frame.file),
            .position_ms = frame.position_ms,
-           .id = std::move(frame.id)},
+           .id = std::move(frame.id),
+           .video = std::move(frame.video)},
           std::move(frame.ticket)};
 }
 

@@ -116,6 +116,7 @@ PlanningInput FleetPlanner::input_on(const Outage& outage, const StopTask& stop_
       deployer_.stop(task, {.is_refused = true, .cause = {ErrorCode::kInfeasible, assigned.verdict.refusal}});
       continue;
     }
+    if (assigned.refused_video.is_refused()) task.task.camera.video_bytes_per_s = 0;
     update_avoided_nodes(input.fleet, profiles, task);
     FleetTask least = task.task;
     FleetTask asked = with_variant(whole, least, assigned.place ? assigned.plan.variant : "");
@@ -453,7 +454,8 @@ std::string FleetPlanner::unavailable_text(const ManagedTask& task) const {
 bool FleetPlanner::avoid_refused_video(const TaskDeployer::Failure& failure) {
   FleetTask& task = failure.task->task;
   TaskAssignment& assigned = failure.task->assigned;
-  if (!task.max_loss || !assigned.refused_video.learn(failure.error, assigned.plan.codec)) return false;
+  const bool may_send_video = task.max_loss || task.camera.video_bytes_per_s > 0;
+  if (!may_send_video || !assigned.refused_video.learn(failure.error, assigned.plan.codec)) return false;
   assigned.refused_video.remove_from(task.lossy);
   log(LogLevel::kWarning, fmt::format("task '{}' is planned without H.264: {}", task.name, failure.error.message));
   plan_afresh(*failure.task);

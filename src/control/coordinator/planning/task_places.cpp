@@ -7,6 +7,7 @@
 #include "control/coordinator/planning/task_cuts.h"
 #include "control/coordinator/route_terms.h"
 #include "control/tasks/task_feeds.h"
+#include "core/codec/video.h"
 #include "planning/fleet/power_budget.h"
 #include "planning/fleet/private_admission.h"
 #include "planning/fleet/site.h"
@@ -77,6 +78,8 @@ Place reserved_place(const SiteFacts& facts, const PlannedSite& planned, std::si
                    .shares = shares_of(fleet, facts.profiles, planned.plan, index, place.ways.size()),
                    .source = route.source,
                    .path = {task.sources[route.source].node, route.gateway, route.server}};
+    if (replicas_of(routes, route.source) > 1)
+      std::ranges::replace(way.plan.codecs, std::string(name_of(kVideo)), std::string("raw"));
     if (is_dispatched) {
       if (const auto alone = estimate_alone(fleet, facts.profiles, task, route))
         way.terms = terms_of(fleet, facts.profiles, *alone, route.gateway);
@@ -98,9 +101,7 @@ void add_gateway_standbys(const SiteFacts& facts, const Fleet& fleet, const Flee
     if (way.terms.rate_max_hz > 0 && has_power_budget(facts.site, way.path.source)) continue;
     if (has_way_to(place.ways, way.source, way.path.gateway) || !has_spare_memory(fleet, facts.profiles, way.path.gateway))
       continue;
-    // Only its deployment shows whether a node sends its camera's video, beside which a standby cannot run.
-    const auto plan_standby = task.frames.is_on_node() ? gateway_plan : fallback_plan;
-    if (auto standby = plan_standby(way.plan, fleet, task, seen_from(fleet.cluster, way.path.source), facts.profiles))
+    if (auto standby = gateway_plan(way.plan, fleet, task, seen_from(fleet.cluster, way.path.source), facts.profiles))
       place.ways.push_back(standby_of(way, std::move(*standby)));
   }
 }
