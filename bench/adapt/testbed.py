@@ -61,7 +61,7 @@ class Site(Workspace):
         self.file.write_text(json.dumps({
             "nodes": [{"name": name, "tier": tiers[name], "address": self.nodes[name].address, "slowdown": self.slowdowns[name]}
                       for name in names],
-            "links": [{"from": origin, "to": to, "bandwidth": self.bandwidth, "rtt": f"{self.rtt_ms}ms"}
+            "links": [{"from": origin, "to": to, "bandwidth": self.bandwidth, "rtt": f"{self.rtt_ms}ms", "metered": False}
                       for origin, to in links]}))
 
     def start_node(self, name: str) -> None:

@@ -125,7 +125,7 @@ def running_fleet(options: argparse.Namespace, url: str,
         tiers = {"gateway": "edge", "server": "cloud"}
         nodes = [stack.enter_context(Node(name, "--cameras", "cameras.yaml", store=f"{state}/{name}")) for name in tiers]
         write_yaml(f"{state}/site.yaml", {
-            "version": 2, "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}],
+            "version": 2, "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms", "metered": False}],
             "nodes": [{"name": name, "tier": tiers[name], "address": node.address}
                       for name, node in zip(tiers, nodes, strict=True)]})
         pixels, boxes = FORMATS[options.format]

@@ -48,7 +48,8 @@ def gateway_site() -> list[str]:
     site = ["version: 2", "nodes:"]
     site += [f"  - {{name: gw{g}, tier: edge, address: 127.0.0.1:75{g}0, slowdown: 6}}" for g in range(1, len(UPLINKS) + 1)]
     site += ["  - {name: cloud, tier: cloud, address: 127.0.0.1:7590}", "links:"]
-    site += [f"  - {{from: gw{g}, to: cloud, bandwidth: {mbit}Mbit/s, rtt: 10ms}}" for g, mbit in enumerate(UPLINKS, 1)]
+    site += [f"  - {{from: gw{g}, to: cloud, bandwidth: {mbit}Mbit/s, rtt: 10ms, metered: false}}"
+             for g, mbit in enumerate(UPLINKS, 1)]
     return [*site, "source: gw1"]
 
 

@@ -60,7 +60,8 @@ def cluster_of(slowdowns: Mapping[Node, float], mbit_s: float, rtt_ms: float) ->
     return {"version": 2,
             "nodes": [{"name": node.name, "tier": "cloud" if node.name == SERVER else "edge", "address": node.address,
                        "workers": 1, "slowdown": slowdown} for node, slowdown in slowdowns.items()],
-            "links": [{"from": node.name, "to": SERVER, "bandwidth": f"{mbit_s:g}Mbit/s", "rtt": f"{rtt_ms:g}ms"}
+            "links": [{"from": node.name, "to": SERVER, "bandwidth": f"{mbit_s:g}Mbit/s", "rtt": f"{rtt_ms:g}ms",
+                       "metered": False}
                       for node in slowdowns if node.name != SERVER]}
 
 

@@ -23,7 +23,8 @@ def write_fleet(folder: Path, scenario: Scenario, costs: Costs, tasks: list[dict
         "nodes": [{"name": name, "tier": "cloud" if name == SERVER else "edge", "workers": 1, "slowdown": slowdown,
                    "address": addresses[name] if addresses else f"127.0.0.1:{port}"}
                   for port, (name, slowdown) in enumerate(costs.slowdowns.items(), 7600)],
-        "links": [{"from": task.name, "to": SERVER, "bandwidth": f"{task.uplink_mbit_s:g}Mbit/s", "rtt": f"{scenario.rtt_ms:g}ms"}
+        "links": [{"from": task.name, "to": SERVER, "bandwidth": f"{task.uplink_mbit_s:g}Mbit/s", "rtt": f"{scenario.rtt_ms:g}ms",
+                   "metered": False}
                   for task in scenario.tasks],
     }
     fleet = {

@@ -8,7 +8,7 @@ nodes:
   - {name: server, tier: cloud, address: 127.0.0.1:7531}
 links:
   - {from: cam1, to: gw1, bandwidth: 50Mbit/s, rtt: 2ms}
-  - {from: gw1, to: server, bandwidth: 30Mbit/s, rtt: 10ms}
-  - {from: gw2, to: server, bandwidth: 30Mbit/s, rtt: 10ms}
-  - {from: gw3, to: server, bandwidth: 15Mbit/s, rtt: 10ms}
+  - {from: gw1, to: server, bandwidth: 30Mbit/s, rtt: 10ms, metered: false}
+  - {from: gw2, to: server, bandwidth: 30Mbit/s, rtt: 10ms, metered: false}
+  - {from: gw3, to: server, bandwidth: 15Mbit/s, rtt: 10ms, metered: false}
 source: cam1

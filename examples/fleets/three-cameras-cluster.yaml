@@ -10,5 +10,5 @@ links:
   - {from: cam1, to: gateway, bandwidth: 50Mbit/s, rtt: 2ms}
   - {from: cam2, to: gateway, bandwidth: 50Mbit/s, rtt: 2ms}
   - {from: cam3, to: gateway, bandwidth: 50Mbit/s, rtt: 2ms}
-  - {from: gateway, to: server, bandwidth: 9Mbit/s, rtt: 20ms}
+  - {from: gateway, to: server, bandwidth: 9Mbit/s, rtt: 20ms, metered: false}
 source: cam1

@@ -192,7 +192,7 @@ AskedFleet as_fleet(const SiteNumbers& site, const Written& written) {
     slowdowns[name] = slowdown;
   };
   const auto link = [&](const std::string& from, const std::string& to, double mbit_s, double rtt_ms) {
-    links.push_back(fmt::format("  - {{from: {}, to: {}, bandwidth: {:.17g}{}, rtt: {:.17g}ms}}\n", from, to,
+    links.push_back(fmt::format("  - {{from: {}, to: {}, bandwidth: {:.17g}{}, rtt: {:.17g}ms, metered: false}}\n", from, to,
                                 written.in_kbit ? 1e3 * mbit_s : mbit_s, written.in_kbit ? "kbit/s" : "Mbit/s", rtt_ms));
   };
   for (std::size_t d = 0; d < site.devices.size(); ++d) {

@@ -25,7 +25,7 @@ nodes:
   - {name: gateway, tier: edge, address: 127.0.0.1:1, workers: 1}
   - {name: server, tier: cloud, address: 127.0.0.1:2, workers: 1, slowdown: 1}
 links:
-  - {from: gateway, to: server, bandwidth: 1Gbit/s, rtt: 1ms}
+  - {from: gateway, to: server, bandwidth: 1Gbit/s, rtt: 1ms, metered: false}
 source: gateway
 )";
 using Names = std::vector<std::string>;

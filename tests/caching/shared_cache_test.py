@@ -95,7 +95,7 @@ class Site(Case):
     def write_cluster(self, file, names):
         write_json(self.folder / file, {
             "version": 2, "nodes": [{"name": name, "tier": TIERS[name], "address": address(name)} for name in names],
-            "links": [{"from": one, "to": other, "bandwidth": "100Mbit/s", "rtt": "20ms"}
+            "links": [{"from": one, "to": other, "bandwidth": "100Mbit/s", "rtt": "20ms", "metered": False}
                       for one, other in itertools.pairwise(names)]})
 
     def write_profile(self):

@@ -49,7 +49,7 @@ class Site(Case):
         self.use_folder()
         host = own_loopback_address()
         nodes = [{"name": name, "tier": tier, "address": f"{host}:{PORTS[name]}"} for name, tier in (("gateway", "edge"), ("server", "cloud"))]
-        links = [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms"}]
+        links = [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms", "metered": False}]
         write_json(self.folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "gateway"})
         self.gateway, self.server = (self.new_node(node["name"], listen=node["address"]) for node in nodes)
         write_fixed_detector(self.folder / "fixed.onnx")

@@ -96,7 +96,7 @@ class Deployment(contextlib.ExitStack):
     def write_site(self):
         nodes = [{"name": name, "tier": tier, "address": f"{self.host}:{PORTS[name]}"}
                  for name, tier in (("gateway", "edge"), ("server", "cloud"))]
-        links = [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms"}]
+        links = [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms", "metered": False}]
         write_json(self.folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "gateway"})
         write_json(self.folder / "cameras.yaml", {f"camera-{n}": self.cameras.url(n) for n in range(frames.CAMERAS)})
         (self.folder / "sample.jpg").write_bytes(frames.jpeg(0, 7))

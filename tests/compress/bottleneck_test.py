@@ -10,7 +10,7 @@ FRAME = "--config model.yaml --input frames/000.png"
 SITE = {"version": 2, "source": "gateway",
         "nodes": [{"name": "gateway", "tier": "edge", "address": "127.0.0.1:1", "slowdown": 10},
                   {"name": "server", "tier": "cloud", "address": "127.0.0.1:2"}],
-        "links": [{"from": "gateway", "to": "server", "bandwidth": "10kbit/s", "rtt": "1ms"}]}
+        "links": [{"from": "gateway", "to": "server", "bandwidth": "10kbit/s", "rtt": "1ms", "metered": False}]}
 
 
 class Bottleneck(StripesCase):

@@ -25,7 +25,7 @@ RECIPES = [
 SITE = {"version": 2, "source": "gateway",
         "nodes": [{"name": "gateway", "tier": "edge", "address": "127.0.0.1:1"},
                   {"name": "server", "tier": "cloud", "address": "127.0.0.1:2"}],
-        "links": [{"from": "gateway", "to": "server", "bandwidth": "100Mbit/s", "rtt": "1ms"}]}
+        "links": [{"from": "gateway", "to": "server", "bandwidth": "100Mbit/s", "rtt": "1ms", "metered": False}]}
 
 
 class Methods(StripesCase):

@@ -90,8 +90,8 @@ class Cameras : public CommandLine {
       address_[name] = start_node(name, "127.0.0.1:0");
       nodes += std::string("  - {name: ") + name + ", tier: " + tier + ", address: " + address_[name] + "}\n";
     }
-    write("site.yaml",
-          "version: 2\nnodes:\n" + nodes + "links:\n  - {from: gw1, to: cloud, bandwidth: 100Mbit/s, rtt: 1ms}\nsource: gw1\n");
+    write("site.yaml", "version: 2\nnodes:\n" + nodes +
+                           "links:\n  - {from: gw1, to: cloud, bandwidth: 100Mbit/s, rtt: 1ms, metered: false}\nsource: gw1\n");
   }
   std::string fleet_of(const std::string& tasks) const {
     return write("fleet.yaml",
@@ -279,7 +279,7 @@ TEST_F(Cameras, EverythingMayBeStartedAnewAndNoEventIsLost) {
 TEST_F(Cameras, ACommandWritesFrames) {
   write("site.yaml",
         "version: 2\nnodes:\n  - {name: gw1, tier: edge, address: 127.0.0.1:1}\n  - {name: cloud, tier: cloud, address: "
-        "127.0.0.1:2}\nlinks:\n  - {from: gw1, to: cloud, bandwidth: 100Mbit/s, rtt: 1ms}\nsource: gw1\n");
+        "127.0.0.1:2}\nlinks:\n  - {from: gw1, to: cloud, bandwidth: 100Mbit/s, rtt: 1ms, metered: false}\nsource: gw1\n");
   for (const int n : {1, 2}) write("frame" + std::to_string(n), noisy_jpeg(n));
   const std::string fleet =
       fleet_of("  - {name: door, model: digits, source: gw1, rate: 10/s, deadline: 5s, frames: {command: \"echo x; cat " +

@@ -52,8 +52,8 @@ class CoordinatorTest : public CommandLine {
               "links:\n"
               "  - {from: cam1, to: gw1, bandwidth: 50Mbit/s, rtt: 1ms}\n"
               "  - {from: cam1, to: gw2, bandwidth: 40Mbit/s, rtt: 1ms}\n"
-              "  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}\n"
-              "  - {from: gw2, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}\n"
+              "  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}\n"
+              "  - {from: gw2, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}\n"
               "source: cam1\n");
     file_ = write("fleet.yaml",
                   "version: 1\ncluster: site.yaml\nmodels:\n"

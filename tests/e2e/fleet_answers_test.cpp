@@ -21,7 +21,7 @@ class FleetAnswers : public CommandLine {
           "version: 2\nnodes:\n"
           "  - {name: gw1, tier: edge, address: 127.0.0.1:7502}\n"
           "  - {name: cloud, tier: cloud, address: 127.0.0.1:7504}\n"
-          "links:\n  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}\nsource: gw1\n");
+          "links:\n  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}\nsource: gw1\n");
     port_ = free_port();
     std::filesystem::create_directory(path("broker"));
     std::filesystem::permissions(path("broker"), std::filesystem::perms::all);
@@ -114,7 +114,9 @@ TEST_F(FleetAnswers, AreKeptAtTheNodeThatWantsThem) {
     const std::string said = path(name + ".log");
     EXPECT_TRUE(eventually([&] { return slurp(said).find(address) != std::string::npos; }));
   }
-  write("site.yaml", site + "links:\n  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}\nsource: gw1\nresult_to: cloud\n");
+  write("site.yaml",
+        site +
+            "links:\n  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}\nsource: gw1\nresult_to: cloud\n");
   const std::string models = "models:\n  - {name: digits, file: lenet5.onnx, profiles: digits.profile.json}\n";
   const std::string tasks = "tasks:\n  - {name: door, model: digits, source: gw1, rate: 10/s, deadline: 2s}\n";
   const std::string fleet =

@@ -24,7 +24,7 @@ class FleetArrivals(Case):
             write_json(self.folder / f"{role}.json", profile | {"blocks": blocks, "whole_ms": whole_ms})
         nodes = [{"name": name, "tier": "cloud" if name == "server" else "edge", "workers": 1,
                   "address": self.new_node(name, "--workers", 1).start().address} for name in (*GATEWAYS, "server")]
-        links = [{"from": name, "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"} for name in GATEWAYS]
+        links = [{"from": name, "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms", "metered": False} for name in GATEWAYS]
         write_json(self.folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "g0"})
         profiles = dict.fromkeys(GATEWAYS, "gateway.json") | {"server": "server.json"}
         write_json(self.folder / "fleet.yaml", {

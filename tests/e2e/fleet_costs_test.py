@@ -40,7 +40,8 @@ class FleetCosts(Case):
         nodes = [{"name": name, "tier": tier, "address": self.addresses[name]}
                  for name, tier in (("gateway", "edge"), ("server", "cloud"))]
         self.write("site.yaml", {"version": 2, "nodes": nodes,
-                                 "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}]})
+                                 "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms",
+                                            "metered": False}]})
         onnx.save(classifier(3), self.folder / "m.onnx")
         self.write("m.yaml", {"version": 1, "input": {"size": [64, 64]}, "output": {"steps": [{"topk": {"k": 1}}]}})
 

@@ -38,7 +38,8 @@ class FleetRoutes(unittest.TestCase):
                  for name, tier in tiers.items()]
         cluster = {"version": 2, "nodes": nodes, "source": "gateway"}
         for name in list(tiers)[1:]:
-            cluster.setdefault("links", []).append({"from": "gateway", "to": name, "bandwidth": "1Gbit/s", "rtt": "0.1ms"})
+            cluster.setdefault("links", []).append({"from": "gateway", "to": name, "bandwidth": "1Gbit/s", "rtt": "0.1ms",
+                                                    "metered": False})
         write_json(self.folder / "site.yaml", cluster)
         model = self.fleet["models"][0]
         model["profiles"] = {name: model["profiles"][name] for name in tiers}

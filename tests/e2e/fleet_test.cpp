@@ -23,8 +23,8 @@ class FleetCommand : public CommandLine {
           "  - {name: cloud, tier: cloud, address: 127.0.0.1:7504}\n"
           "links:\n"
           "  - {from: cam1, to: gw1, bandwidth: 50Mbit/s, rtt: 1ms}\n"
-          "  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}\n"
-          "  - {from: gw2, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}\n"
+          "  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}\n"
+          "  - {from: gw2, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}\n"
           "source: cam1\n");
   }
   std::string fleet(const std::string& tasks, const std::string& name = "fleet.yaml") const {

@@ -61,7 +61,7 @@ class LocalFleet(Case):
         site = {"version": 2, "source": "gw",
                 "nodes": [{"name": "gw", "tier": "edge", "address": addresses[0], "slowdown": 1000},
                           {"name": "server", "tier": "cloud", "address": addresses[1]}],
-                "links": [{"from": "gw", "to": "server", "bandwidth": "10Mbit/s", "rtt": "2ms"}]}
+                "links": [{"from": "gw", "to": "server", "bandwidth": "10Mbit/s", "rtt": "2ms", "metered": False}]}
         models = [{"name": name, "file": str(self.models / "digits.onnx"), "config": str(self.models / f"{name}.yaml"),
                    "input": PHOTO, "profiles": str(self.models / "profile.json")}
                   for name in sorted({task["model"] for task in tasks})]

@@ -50,11 +50,11 @@ class LocalStart(Case):
         self.expect_results_during_upload(more)
         self.wait_until(lambda: (self.task()["state"], self.task()["nodes"]) == ("running", ["gateway"]))
 
-    def write_site(self, bandwidth):
+    def write_site(self, bandwidth, **link):
         self.write("site.yaml", {"version": 2, "source": "gateway", "nodes": [
             {"name": "gateway", "tier": "edge", "address": self.gateway.address, "workers": 1},
             {"name": "server", "tier": "cloud", "address": self.proxy.address, "workers": 1}],
-            "links": [{"from": "gateway", "to": "server", "bandwidth": bandwidth, "rtt": "1ms"}]})
+            "links": [{"from": "gateway", "to": "server", "bandwidth": bandwidth, "rtt": "1ms", **link}]})
 
     def write(self, name, content):
         (self.folder / name).write_text(json.dumps(content))
@@ -175,7 +175,7 @@ class LocalStart(Case):
         self.wait_until(lambda: "h264" in self.text("events.jsonl"))
 
     def test_a_move_that_keeps_failing_does_not_stop_the_task(self):
-        self.write_site("1Gbit/s")
+        self.write_site("1Gbit/s", metered=False)
         self.write_profiles(gateway_ms=20)
         self.proxy.released.set()
         self.tideline("run m.onnx --cluster site.yaml --profile server.json --cuts 0 -n 1")

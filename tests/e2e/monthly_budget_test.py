@@ -56,7 +56,7 @@ class MonthlyBudget(unittest.TestCase):
         for name in ("gateway", "server", "coordinator"):
             self.site.services[name].start()
         self.wait_for_events_on("server")
-        self.assertIsNone(self.month())
+        self.assertIsNone(self.month()["budget_bytes"])
         self.set_budget("1GB")
         self.site.run("fleet", "reload", "fleet.yaml")
         used = wait_for("nothing is counted", lambda: self.month()["used_bytes"])
@@ -90,11 +90,21 @@ class MonthlyBudget(unittest.TestCase):
         self.set_link()
         self.site.run("fleet", "reload", "fleet.yaml")
         self.wait_for_events_on("server")
-        self.assertIsNone(self.month())
 
+        # Without a budget the month is still counted, and on a metered link the task stays on its gateway.
+        self.set_link(metered=True)
+        self.site.run("fleet", "reload", "fleet.yaml")
+        self.wait_for_events_on("gateway")
+        month = self.month()
+        self.assertEqual((month["link"], month["state"], month["budget_bytes"]), ("uplink", "open", None))
+        self.assertGreaterEqual(month["forecast_bytes"], month["used_bytes"])
+        wait_for("health checks are not counted", lambda: self.month()["used_bytes"] > max(month["used_bytes"], 10**9))
+        self.assertRegex(self.site.run("fleet", "status", "fleet.yaml"), r"monthly +uplink: 1(\.\d+)? GB used; forecast ")
+
+        self.coordinator.stop(signal.SIGTERM)
         self.count_file.write_text('{"version": 2}')
         self.set_budget("100GB")
-        self.site.run("fleet", "reload", "fleet.yaml")
+        self.coordinator.start()
         self.wait_for_events_on("gateway")
         self.assertIn("reads version 1, found 2", self.month()["error"])
         self.count_file.unlink()

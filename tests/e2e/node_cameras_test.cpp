@@ -71,7 +71,7 @@ class NodeCameras : public CommandLine {
   void write_site(const std::string& of_gateway = "") {
     write("site.yaml", "version: 2\nnodes:\n  - {name: gw1, tier: edge, address: " + address_["gw1"] + of_gateway +
                            "}\n  - {name: cloud, tier: cloud, address: " + address_["cloud"] +
-                           "}\nlinks:\n  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}\nsource: gw1\n");
+                           "}\nlinks:\n  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}\nsource: gw1\n");
   }
   void TearDown() override {
     coordinator_.reset();

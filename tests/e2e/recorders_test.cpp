@@ -41,7 +41,7 @@ class Recorders : public CommandLine {
   std::string fleet(const std::string& gateway, const std::string& cloud, const std::string& tasks) const {
     write("site.yaml", "version: 2\nnodes:\n  - {name: gw1, tier: edge, address: " + gateway +
                            "}\n  - {name: cloud, tier: cloud, address: " + cloud +
-                           "}\nlinks:\n  - {from: gw1, to: cloud, bandwidth: 1Gbit/s, rtt: 1ms}\nsource: gw1\n");
+                           "}\nlinks:\n  - {from: gw1, to: cloud, bandwidth: 1Gbit/s, rtt: 1ms, metered: false}\nsource: gw1\n");
     std::string models;
     for (const std::string name : {"det", "cls"})
       if (std::filesystem::exists(path(name + ".profile.json")))

@@ -35,7 +35,7 @@ class SharedServer(Case):
                                           self.folder / "net.json", "--emulation-input", *cameras).start(has_input=True)
                       for name, slowdown in slowdowns.items()}
         write_json(self.folder / "site.yaml", {
-            "version": 2, "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms"}],
+            "version": 2, "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "1ms", "metered": False}],
             "nodes": [{"name": name, "tier": tier, "address": self.nodes[name].address, "slowdown": slowdowns[name],
                        "workers": workers[name]} for name, tier in (("gateway", "edge"), ("server", "cloud"))]})
 

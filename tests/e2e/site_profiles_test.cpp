@@ -33,7 +33,7 @@ class SiteProfiles : public CommandLine {
       text += "  - {name: " + name + ", tier: " + (name == "cloud" ? "cloud" : "edge") +
               ", address: " + said->substr(said->rfind(' ') + 1) + "}\n";
     }
-    site_ = write("site.yaml", text + "links:\n  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}\n");
+    site_ = write("site.yaml", text + "links:\n  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}\n");
     fleet_ = write("fleet.yaml",
                    "version: 1\ncluster: site.yaml\nmodels:\n  - {name: digits, file: lenet5.onnx}\n"
                    "tasks:\n  - {name: door, model: digits, source: gw1, rate: 1/s, deadline: 5s}\n");

@@ -63,7 +63,7 @@ class FleetMetrics(Case):
             "version": 2, "source": "gateway",
             "nodes": [{"name": "gateway", "tier": "edge", "address": f"{self.host}:7411"},
                       {"name": "server", "tier": "cloud", "address": f"{self.host}:7412"}],
-            "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms"}]})
+            "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms", "metered": False}]})
 
     def write_fleet(self, model_file):
         model = {"name": "digits", "file": model_file, "config": "digits.yaml", "input": "page.png",

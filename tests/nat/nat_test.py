@@ -73,7 +73,7 @@ class Site(Machine):
         self.cluster = {"version": 2, "source": name,
                         "nodes": [{"name": name, "tier": "edge", "address": f"{address}:{PORT}"},
                                   {"name": "server", "tier": "cloud", "address": f"{network.SERVER}:{PORT}"}],
-                        "links": [{"from": name, "to": "server", "bandwidth": "10Mbit/s", "rtt": "1ms"}]}
+                        "links": [{"from": name, "to": "server", "bandwidth": "10Mbit/s", "rtt": "1ms", "metered": False}]}
         write_json(self.folder / "site.yaml", self.cluster)
         model = {"name": "detector", "file": "../detector.onnx", "config": "../model.yaml", "input": "../sample.jpg",
                  "profiles": {name: "../gateway.profile.json", "server": "../server.profile.json"}}
@@ -210,7 +210,7 @@ class Nat(unittest.TestCase):
             self.assertFalse(before[site] & set(site.router.mappings()))
 
     def test_a_link_back_to_the_gateway_is_not_needed(self):
-        back = {"from": "server", "to": "shop", "bandwidth": "10Mbit/s", "rtt": "1ms"}
+        back = {"from": "server", "to": "shop", "bandwidth": "10Mbit/s", "rtt": "1ms", "metered": False}
         write_json(self.shop.folder / "both.yaml", {**self.shop.cluster, "links": [*self.shop.cluster["links"], back]})
         for destination in ("source", "server"):
             self.shop.run("run", "../detector.onnx", "--config", "../model.yaml", "--input", "../sample.jpg", "-n", "2",
@@ -222,7 +222,7 @@ class Nat(unittest.TestCase):
     @thorough
     def test_a_node_behind_another_nat_is_refused_with_the_reason(self):
         depot = self.depot.cluster["nodes"][0] | {"address": f"{self.depot.router.address}:{PORT}"}
-        onward = {"from": "server", "to": "depot", "bandwidth": "10Mbit/s", "rtt": "1ms"}
+        onward = {"from": "server", "to": "depot", "bandwidth": "10Mbit/s", "rtt": "1ms", "metered": False}
         write_json(self.shop.folder / "all.yaml", {**self.shop.cluster, "nodes": [*self.shop.cluster["nodes"], depot],
                                                    "links": [*self.shop.cluster["links"], onward]})
         done = self.shop.run("run", "../detector.onnx", "--config", "../model.yaml", "--input", "../sample.jpg", "-n", "1",

@@ -56,7 +56,8 @@ class NoiseTest(Case):
                 address = self.relays[name].address
             nodes.append({"name": name, "tier": "edge" if name in sources else "cloud", "address": address, "slowdown": factor})
         self.write("site.yaml", {"version": 2, "source": sources[0], "nodes": nodes, "links": [
-            {"from": source, "to": server, "bandwidth": "1Gbit/s", "rtt": "1ms"} for source in sources for server in servers]})
+            {"from": source, "to": server, "bandwidth": "1Gbit/s", "rtt": "1ms", "metered": False}
+            for source in sources for server in servers]})
 
     def kill_server(self, name):
         # Another test may get its port.

@@ -70,8 +70,8 @@ function writeSite(nodes) {
     `version: 2\nnodes:\n${lines.join('\n')}\nlinks:
   - {from: cam1, to: gw1, bandwidth: 50Mbit/s, rtt: 1ms}
   - {from: cam1, to: gw2, bandwidth: 40Mbit/s, rtt: 1ms}
-  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}
-  - {from: gw2, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms}
+  - {from: gw1, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}
+  - {from: gw2, to: cloud, bandwidth: 20Mbit/s, rtt: 2ms, metered: false}
 source: cam1\n`,
   );
 }

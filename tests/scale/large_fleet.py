@@ -55,7 +55,8 @@ def write_fleet(work: Workspace, addresses: dict[str, str], sources: dict[str, s
     tiers = {name: "cloud" if name == "server" else "edge" for name in addresses}
     write_json(folder / "cluster.yaml", {
         "version": 2, "nodes": [{"name": name, "tier": tiers[name], "address": address} for name, address in addresses.items()],
-        "links": [{"from": name, "to": "server", "bandwidth": "100Mbit/s", "rtt": "2ms"} for name in tiers if name != "server"]})
+        "links": [{"from": name, "to": "server", "bandwidth": "100Mbit/s", "rtt": "2ms", "metered": False}
+                  for name in tiers if name != "server"]})
     write_json(folder / "fleet.yaml", {
         "version": 1, "cluster": "cluster.yaml", "events": [{"file": "events.jsonl"}],
         "models": [{"name": "double", "file": "double.onnx", "config": "double.yaml",

@@ -71,7 +71,7 @@ class Site(Case):
             "version": 2, "source": "device",
             "nodes": [{"name": "device", "tier": "edge", "address": addresses["device"]},
                       {"name": "server", "tier": "cloud", "address": addresses["server"]}],
-            "links": [{"from": "device", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms"}]})
+            "links": [{"from": "device", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms", "metered": False}]})
         shutil.copy(SILERO, cls.folder / "silero.onnx")
         shutil.copy(SILERO_YAML, cls.folder)
         subprocess.run([HERE / "probe_model.py", "probe.onnx"], cwd=cls.folder, check=True)

@@ -196,7 +196,7 @@ TRACE = f"local run site.yaml {NET} --profile net.profile.json --trace trace.csv
 def write_inputs(folder):
     nodes = [{"name": "gateway", "tier": "edge", "address": f"{HOST}:1", "slowdown": 1},
              {"name": "server", "tier": "cloud", "address": f"{HOST}:2"}]
-    links = [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms"}]
+    links = [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.1ms", "metered": False}]
     write_json(folder / "site.yaml", {"version": 2, "nodes": nodes, "links": links, "source": "gateway"})
     (folder / "sample.jpg").write_bytes(frames.jpeg(0, 7))
     write_network(folder / "net.onnx", 1)

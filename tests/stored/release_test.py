@@ -124,6 +124,10 @@ class StoppedSite(Case):
             self.site.run(*f"run {NET} --cluster site.yaml --profile net.profile.json -n 1 --trust laptop/trust".split())
 
     def test_the_plan_counts_the_stored_camera_costs(self):
+        # As the upgrade step says, for the routes of earlier releases.
+        cluster = json.loads((self.site.folder / "site.yaml").read_text())
+        cluster["links"][0]["metered"] = False
+        (self.site.folder / "site.yaml").write_text(json.dumps(cluster))
         plan = json.loads(self.site.run("fleet", "plan", "fleet.yaml", "-o", "json"))
         # Bandwidth follows from the stored size of a frame. Processor time is partly measured anew.
         now, before = by("name", plan["tasks"]), by("name", self.before["plan"]["tasks"])

@@ -67,7 +67,10 @@ def setUpModule():
 class StoppedSite(unittest.TestCase):
     def test_plans_with_the_cached_profiles_of_nodes_that_are_down(self):
         with contextlib.ExitStack() as stack:
-            plan = json.loads(copy_of_sample(stack).run("fleet", "plan", "fleet.yaml", "-o", "json"))
+            site = copy_of_sample(stack)
+            # As the upgrade step says, for the routes of earlier releases.
+            site.edit("site.yaml", lambda cluster: cluster["links"][0].update(metered=False))
+            plan = json.loads(site.run("fleet", "plan", "fleet.yaml", "-o", "json"))
         self.assertEqual([(task["name"], task["admitted"]) for task in plan["tasks"]],
                          [(name, True) for name in ("door", "yard", "hall", "porch", GROUP)])
         self.assertEqual(plan["tasks"][1]["codec"], "video")

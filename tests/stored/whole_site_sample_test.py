@@ -88,8 +88,8 @@ class StoredSite(release_test.Case):
 
         site.wait_for_log("invited nodes join")
         site.start_node("server", "--join", site.address("issuer"), "--token-file", "server.token", listen=SERVER)
-        monthly = site.wait_for("no budget", lambda: site.json("fleet", "status", "home").get("monthly"))
-        self.assertEqual(monthly["budget_bytes"], 5e9)
+        budget = site.wait_for("no budget", lambda: (site.json("fleet", "status", "home")["monthly"] or {}).get("budget_bytes"))
+        self.assertEqual(budget, 5e9)
 
 
 if __name__ == "__main__":

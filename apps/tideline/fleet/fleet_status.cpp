@@ -84,8 +84,9 @@ void print_monthly_use(const StatusJson& status) {
   const auto size = [&](const char* key) { return format_bytes(month.value(key, Bytes{0})); };
   constexpr std::size_t kDateLength = 10;
   if (const auto ends = month.value("ends_unix_s", std::int64_t{0}); ends > 0)
-    fmt::print("monthly     {}: {} of {} used; forecast {} by {}\n", printable(month.value("link", ""), 200), size("used_bytes"),
-               size("budget_bytes"), size("forecast_bytes"), time_text(1000 * ends).substr(0, kDateLength));
+    fmt::print("monthly     {}: {}{} used; forecast {} by {}\n", printable(month.value("link", ""), 200), size("used_bytes"),
+               month["budget_bytes"].is_number() ? " of " + size("budget_bytes") : "", size("forecast_bytes"),
+               time_text(1000 * ends).substr(0, kDateLength));
   if (month["error"].is_string())
     fmt::print("monthly     error: {}\n", printable(month["error"].get_ref<const std::string&>(), 400));
   if (month["state"] != "open")

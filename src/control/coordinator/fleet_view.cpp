@@ -101,11 +101,12 @@ Json task_json(const TaskView& task, const StoredFleet& stored) {
 // As the node says it.
 Json monthly_json(const std::optional<MonthlyUse>& use) {
   if (!use) return nullptr;
+  const auto of_budget = [&](Bytes bytes) { return use->budget_bytes > 0 ? Json(bytes) : Json(nullptr); };
   return {{"link", use->link},
           {"state", use->state()},
-          {"budget_bytes", use->budget_bytes},
+          {"budget_bytes", of_budget(use->budget_bytes)},
           {"used_bytes", use->used_bytes},
-          {"allowed_bytes", use->allowed_bytes},
+          {"allowed_bytes", of_budget(use->allowed_bytes)},
           {"forecast_bytes", use->forecast_bytes},
           {"since_unix_s", use->since_ms / 1000},
           {"ends_unix_s", use->ends_ms / 1000},

@@ -111,10 +111,10 @@ struct CertificateView {
   bool expires_soon = false;
 };
 
-// The month of a link with a data budget. Times are milliseconds since 1970, and 0 while the stored count cannot be read.
+// The month of the uplink. Times are milliseconds since 1970, and 0 while the stored count cannot be read.
 struct MonthlyUse {
   std::string link = {};
-  Bytes budget_bytes = 0;
+  Bytes budget_bytes = 0;  // 0: it has none
   Bytes used_bytes = 0;
   Bytes allowed_bytes = 0;  // so far
   Bytes forecast_bytes = 0;

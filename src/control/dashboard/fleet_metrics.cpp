@@ -99,7 +99,7 @@ void add_cluster_metrics(const Cluster& cluster, const fleet::FleetView& view, m
 
 void add_monthly_metrics(const fleet::MonthlyUse& use, metrics::Exposition& out) {
   const auto add = [&](const GaugeName& name, auto value) { out.add(name, {{"link", use.link}}, static_cast<double>(value)); };
-  add({"tideline_link_monthly_budget_bytes", "The monthly data budget of a link."}, use.budget_bytes);
+  if (use.budget_bytes > 0) add({"tideline_link_monthly_budget_bytes", "The monthly data budget of a link."}, use.budget_bytes);
   add({"tideline_link_monthly_used_bytes", "IP bytes both ways in this billing month, across restarts."}, use.used_bytes);
   add({"tideline_link_monthly_forecast_bytes", "The expected use at the end of this billing month."}, use.forecast_bytes);
   add({"tideline_link_monthly_held", "1 while frames stay off a link to keep its budget."}, use.is_held ? 1 : 0);

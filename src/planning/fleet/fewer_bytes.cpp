@@ -27,22 +27,23 @@ class ByteSaver {
       : fleet_(fleet), demands_(fleet, profiles), test_(fleet, demands_) {}
 
   bool improve(Placement& placement) {
-    std::vector<std::size_t> budgeted;
+    std::vector<std::size_t> running;
     for (std::size_t j = 0; j < placement.size(); ++j) {
       const std::optional<TaskPlacement>& routes = placement[j];
       if (!routes) continue;
       const std::optional<std::uint32_t> cut = demands_.with_routes(j, *routes);
       if (!cut) return false;
       test_.add(j, *cut);
-      if (!fleet_.tasks[j].max_loss) continue;
-      budgeted.push_back(j);
-      ++budgeted_at_[routes->front().gateway];
+      running.push_back(j);
+      if (fleet_.tasks[j].max_loss) ++budgeted_at_[routes->front().gateway];
     }
-    // The order of the file decides nothing.
-    std::ranges::sort(budgeted, {}, [&](std::size_t j) { return std::pair(-fleet_.tasks[j].priority, fleet_.tasks[j].name); });
+    // Encoding saves the most bytes for a gateway's time, so tasks with a budget go first. The order of the file decides nothing.
+    std::ranges::sort(running, {}, [&](std::size_t j) {
+      return std::tuple(!fleet_.tasks[j].max_loss, -fleet_.tasks[j].priority, fleet_.tasks[j].name);
+    });
     std::set<std::pair<std::uint32_t, std::uint32_t>> settled;  // the kinds and cuts of tasks that could not move
     bool has_moved = false;
-    for (const std::size_t j : budgeted) {
+    for (const std::size_t j : running) {
       const std::pair way(demands_.kind(j), test_.cut(j));
       if (settled.contains(way)) continue;
       if (move(j)) {
@@ -71,7 +72,8 @@ class ByteSaver {
     if (smaller.empty()) return false;
     test_.remove(task);
     for (const auto& way : smaller) {
-      if (!test_.try_add(task, std::get<std::uint32_t>(way))) continue;
+      const std::uint32_t cut = std::get<std::uint32_t>(way);
+      if (!may_have_room(task, cuts[cut]) || !test_.try_add(task, cut)) continue;
       if (has_room(task)) return true;
       test_.remove(task);
     }
@@ -85,13 +87,24 @@ class ByteSaver {
     const auto is_coded = [&](const TaskRoute& route) {
       return option_at(fleet_.tasks[task], route.variant, route.blocks) != nullptr;
     };
-    if (std::ranges::all_of(cut.routes, is_coded)) return true;
+    if (!fleet_.tasks[task].max_loss || std::ranges::all_of(cut.routes, is_coded)) return true;
+    return gateway_load(cut) * budgeted_at_[cut.routes.front().gateway] <= kLocalModelsLoadMax;
+  }
+
+  // What it adds to the gateway of its first route.
+  double gateway_load(const Cut& cut) const {
     const auto gateway = static_cast<std::uint32_t>(cut.routes.front().gateway);
     double load = 0;
     for (const StreamDemand& stream : cut.streams)
       for (const Visit& visit : stream.visits)
         if (visit.place == gateway) load += visit.busy_s * visit.rate_hz / demands_.capacity(gateway);
-    return load * budgeted_at_[gateway] <= kLocalModelsLoadMax;
+    return load;
+  }
+
+  // Spares the admission test most cuts of a full gateway. REQUIRES: the task does not run.
+  bool may_have_room(std::size_t task, const Cut& cut) {
+    return test_.load(static_cast<std::uint32_t>(cut.routes.front().gateway)) + gateway_load(cut) <= kGatewayLoadMax &&
+           Millis(kMsPerS * cut.streams.front().alone_s) <= kDeadlineUseMax * fleet_.tasks[task].time_left();
   }
 
   // REQUIRES: it runs.
@@ -126,7 +139,7 @@ std::pair<double, double> uplink_traffic(const Fleet& fleet, const Demands& dema
 
 bool move_to_fewer_bytes(const Fleet& fleet, const FleetProfiles& profiles, std::string_view policy, Placement& placement) {
   if (!searches_freely(policy)) return false;
-  if (std::ranges::none_of(fleet.tasks, [](const FleetTask& task) { return task.max_loss.has_value(); })) return false;
+  if (std::ranges::none_of(fleet.cluster.links, &Link::metered)) return false;
   return ByteSaver(fleet, profiles).improve(placement);
 }
 

@@ -1,5 +1,4 @@
-// The last step of a plan: tasks with `max_loss` trade spare time for fewer bytes on metered links (docs/internals/admission.md).
-// Pure functions.
+// The last step of a plan: tasks trade spare time for fewer bytes on metered links (docs/internals/admission.md). Pure functions.
 #pragma once
 
 #include <string_view>
@@ -12,8 +11,8 @@ namespace tideline::fleet {
 // Bytes a second towards the servers: on metered links, and on all.
 std::pair<double, double> uplink_traffic(const Fleet& fleet, const Demands& demands, const Cut& cut);
 
-// Moves each running task with `max_loss` to the way with the fewest metered bytes that leaves room, if that has fewer than its
-// present one. All tasks still pass. The published policies keep their decisions. Returns whether a task has moved.
+// Moves each running task to the way with the fewest metered bytes that leaves room, if that has fewer than its present one.
+// All tasks still pass. The published policies keep their decisions. Returns whether a task has moved.
 // REQUIRES: one entry per task, and check_profiles().
 bool move_to_fewer_bytes(const Fleet& fleet, const FleetProfiles& profiles, std::string_view policy, Placement& placement);
 

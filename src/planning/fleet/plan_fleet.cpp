@@ -177,7 +177,7 @@ bool admit_refused_tasks(Fleet& fleet, const FleetProfiles& profiles, const Flee
   return has_changed;
 }
 
-// The plan of the cuts, variants or tiles for the tasks that it refuses, and then fewer bytes for those with a budget.
+// The plan of the cuts, variants or tiles for the tasks that it refuses, and then fewer bytes.
 Result<FleetPlan> with_variants_and_tiles(Fleet fleet, const FleetProfiles& profiles, const FleetPlanOptions& options,
                                           const TurnedAway& turned_away, FleetPlan cuts) {
   for (const auto& [j, why] : turned_away) fleet.tasks[j].allows_tiles = false;
@@ -197,6 +197,7 @@ Result<FleetPlan> with_variants_and_tiles(Fleet fleet, const FleetProfiles& prof
   if (!has_same_tasks) return std::move(*plan);
   // Saving bytes has refused nobody, so the bound and the advice of the search still hold.
   plan->upper_bound = cuts.upper_bound;
+  plan->admitted_without_splitting = cuts.admitted_without_splitting;
   for (std::size_t j = 0; j < cuts.tasks.size(); ++j)
     if (!cuts.tasks[j].admitted) plan->tasks[j] = std::move(cuts.tasks[j]);
   return std::move(*plan);

@@ -162,15 +162,30 @@ TEST_F(FastUplink, NoCameraTakesTheGatewayFromTheOthersEncoders) {
   EXPECT_THAT(ways_of(plan()), testing::Each("h264:qp30"));
 }
 
-TEST_F(FastUplink, OtherTasksAndPublishedPoliciesKeepTheirRoutes) {
-  set_cameras("rate: 1/s, count: 2");
-  fleet.tasks[1].max_loss.reset();
-  fleet.tasks[1].min_accuracy.reset();
-  fleet.tasks[1].lossy = {};
-  const FleetPlan planned = plan();
-  EXPECT_THAT(ways_of(planned), testing::ElementsAre("gateway", "raw"));
-  Placement placement(2, planned.tasks[1].routes);
-  EXPECT_FALSE(move_to_fewer_bytes(fleet, profiles, "greedy", placement));
+TEST_F(FastUplink, ATaskWithoutABudgetStaysOnAnAbleGatewayToo) {
+  set_tasks("rate: 6/s");
+  FleetTask& task = fleet.tasks[0];
+  task.max_loss.reset();
+  task.min_accuracy.reset();
+  fleet.cluster.links[0].bytes_per_s = 125e6;
+  const FleetPlan local = plan();
+  EXPECT_THAT(ways_of(local), testing::ElementsAre("gateway"));
+  EXPECT_EQ(local.admitted_without_splitting, 1U);
+  fleet.cluster.links[0].metered = false;
+  const FleetPlan fastest = plan();
+  EXPECT_THAT(ways_of(fastest), testing::ElementsAre("raw"));
+  fleet.cluster.links[0].metered = true;
+  Placement placement = placement_of(fastest);
+  EXPECT_FALSE(move_to_fewer_bytes(fleet, profiles, "greedy", placement)) << "a published policy keeps its routes";
+  task.allowed_cuts = {0};
+  EXPECT_THAT(ways_of(plan()), testing::ElementsAre("raw"));
+  task.allowed_cuts = {0, kAllBlocks};
+  task.rate_hz = 15;
+  EXPECT_THAT(ways_of(plan()), testing::ElementsAre("raw"));
+  task.camera.video_bytes_per_s = 25'000;
+  EXPECT_THAT(ways_of(plan()), testing::ElementsAre("video"));
+  task.camera.video_bytes_per_s = 25'000'000;
+  EXPECT_THAT(ways_of(plan()), testing::ElementsAre("raw"));
 }
 
 TEST_F(FastUplink, ARunningFleetLeavesAHomeOfWholeFramesAlsoBesideARefusedTask) {

@@ -23,8 +23,8 @@ nodes:
 links:
   - {from: cam1, to: gw1, bandwidth: 80Mbit/s, rtt: 2ms}
   - {from: cam2, to: gw2, bandwidth: 80Mbit/s, rtt: 2ms}
-  - {from: gw1, to: cloud, bandwidth: 8Mbit/s, rtt: 4ms}
-  - {from: gw2, to: cloud, bandwidth: 8Mbit/s, rtt: 4ms}
+  - {from: gw1, to: cloud, bandwidth: 8Mbit/s, rtt: 4ms, metered: false}
+  - {from: gw2, to: cloud, bandwidth: 8Mbit/s, rtt: 4ms, metered: false}
 source: cam1
 )";
 

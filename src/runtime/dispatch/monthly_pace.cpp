@@ -49,7 +49,7 @@ Bytes MonthlyPace::forecast() const {
   };
   const double unpaced = at_rate(count_.bytes - count_.upload_bytes, std::max<std::int64_t>(1, now_ms_ - count_.since_ms));
   const double least = count_.held_ms >= kHeldTimeMinMs ? at_rate(count_.held_bytes, count_.held_ms) : used;
-  const double paced = std::min(unpaced, kPacedShare * static_cast<double>(budget_));
+  const double paced = budget_ == 0 ? unpaced : std::min(unpaced, kPacedShare * static_cast<double>(budget_));
   return static_cast<Bytes>(std::min(kForecastMax, std::max(least, paced)));
 }
 

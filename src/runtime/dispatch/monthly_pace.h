@@ -24,7 +24,7 @@ struct MonthCount {
 
 class MonthlyPace {
  public:
-  // REQUIRES: `billing_day` is 1 to 28.
+  // `budget`: 0 only counts. REQUIRES: `billing_day` is 1 to 28.
   MonthlyPace(Bytes budget, int billing_day, const MonthCount& count)
       : budget_(budget), billing_day_(billing_day), count_(count), now_ms_(count.since_ms) {}
 
@@ -36,7 +36,7 @@ class MonthlyPace {
   const MonthCount& count() const { return count_; }
   // What the month may have used so far.
   Bytes allowed() const;
-  bool holds() const { return count_.bytes >= allowed(); }
+  bool holds() const { return budget_ > 0 && count_.bytes >= allowed(); }
   // The use at the month's end.
   Bytes forecast() const;
   std::int64_t ends_ms() const;

@@ -50,11 +50,12 @@ void DataBudget::follow_edit() {
   const Link* const link = budgeted_link(wanted_.cluster());
   if (next != meter_) {
     // Both meters have run during the reload. For one server they have counted the same bytes.
-    const bool is_same_server = meter_ && next && meter_->server() == next->server();
+    const bool is_same_server = meter_ && next && meter_->servers() == next->servers();
     close();
     if (is_same_server) (void)next->update();
     metered_ = is_same_server ? next->reading().bytes : 0;
-    meter_ = next;
+    meter_ = wanted_.setup().leadership ? nullptr : next;
+    was_uploading_ = true;
     unseen_since_.reset();
   }
   const std::string lane = link == nullptr ? ""
@@ -62,12 +63,17 @@ void DataBudget::follow_edit() {
                                                                  wanted_.node_name(static_cast<std::size_t>(link->to)));
   if (lane != lane_) set_held(false);
   lane_ = lane;
-  if (link == nullptr) {
+  if (!meter_) {
     pace_.reset();
     use_.reset();
   } else if (pace_) {
-    pace_ = dispatch::MonthlyPace(link->monthly_bytes, link->billing_day, pace_->count());
+    pace_ = pace_of(pace_->count());
   }
+}
+
+dispatch::MonthlyPace DataBudget::pace_of(const dispatch::MonthCount& count) const {
+  const Link* const link = budgeted_link(wanted_.cluster());
+  return {link != nullptr ? link->monthly_bytes : 0, link != nullptr ? link->billing_day : 1, count};
 }
 
 Status DataBudget::load() {
@@ -76,17 +82,24 @@ Status DataBudget::load() {
     TIDELINE_TRY(const std::string text, read_file(file(), kMonthFileBytesMax));
     TIDELINE_TRY(count, parse_month_file(text, file()));
   }
-  const Link& link = *budgeted_link(wanted_.cluster());
-  pace_.emplace(link.monthly_bytes, link.billing_day, count);
+  pace_ = pace_of(count);
   return {};
 }
 
+bool DataBudget::is_uploading() const {
+  const auto may_upload = [&](const auto& task) { return task->run.attempt || (task->run.awaits_upload() && !is_held_); };
+  const auto gets_upload = [&](const Node& node) {
+    return node.tier == Tier::kCloud && !transport_.shared<Uploads>().progress(node.name).empty();
+  };
+  return std::ranges::any_of(wanted_.tasks(), may_upload) || std::ranges::any_of(wanted_.cluster().nodes, gets_upload);
+}
+
 void DataBudget::take_bytes() {
+  const bool has_upload = std::exchange(was_uploading_, is_uploading()) || was_uploading_;
+  // The gateway's node closes an upload's connection at its end, and the bytes since the latest reading are then lost.
+  if (has_upload) (void)meter_->update();
   const Bytes total = meter_->reading().bytes;
-  const Link* const link = budgeted_link(wanted_.cluster());
-  const bool is_upload =
-      link != nullptr && !transport_.shared<Uploads>().progress(wanted_.node_name(static_cast<std::size_t>(link->to))).empty();
-  pace_->add(wall_ms(), total - std::exchange(metered_, total), is_upload);
+  pace_->add(wall_ms(), total - std::exchange(metered_, total), has_upload);
 }
 
 void DataBudget::store() {
@@ -97,16 +110,17 @@ void DataBudget::store() {
 }
 
 // Returns why the count cannot be trusted, or nothing.
-std::string DataBudget::counting_error(const Link& link) {
+std::string DataBudget::counting_error(const Link* link) {
   if (const Status loaded = pace_ ? Status() : load(); !loaded)
     return loaded.error().message + "; delete the file to count from zero";
   const LinkMeter::Reading reading = meter_->reading();
-  if (reading.has_seen_server || !health_.probes().status(static_cast<std::size_t>(link.to))) return reading.error;
+  if (link == nullptr || reading.has_seen_server || !health_.probes().status(static_cast<std::size_t>(link->to)))
+    return reading.error;
   const SteadyTime now = wanted_.setup().clock->now();
   if (!unseen_since_) unseen_since_ = now;
   if (now - *unseen_since_ < kServerUnseenMax) return reading.error;
   return fmt::format("the connections to {} are not visible; run the gateway's node in the coordinator's network namespace",
-                     to_string(meter_->server()));
+                     to_string(meter_->servers().front()));
 }
 
 void DataBudget::set_held(bool is_held) {
@@ -136,15 +150,13 @@ void DataBudget::update() {
   if (std::exchange(revision_, wanted_.revision()) != wanted_.revision()) follow_edit();
   const Cluster& cluster = wanted_.cluster();
   const Link* const link = budgeted_link(cluster);
-  if (link == nullptr || !meter_) return;
-  MonthlyUse next{.link = link_name(cluster, static_cast<std::size_t>(link - cluster.links.data())),
-                  .budget_bytes = link->monthly_bytes,
-                  .error = counting_error(*link)};
-  // The gateway's node closes an upload's connection at its end, and the bytes since the latest reading are then lost.
-  const auto may_upload = [&](const auto& task) { return task->run.attempt || (task->run.awaits_upload() && !is_held_); };
-  if (std::ranges::any_of(wanted_.tasks(), may_upload)) (void)meter_->update();
+  if (!meter_) return;
+  const bool has_budget = link != nullptr;
+  MonthlyUse next{.link = has_budget ? link_name(cluster, static_cast<std::size_t>(link - cluster.links.data())) : "uplink",
+                  .budget_bytes = has_budget ? link->monthly_bytes : 0,
+                  .error = counting_error(link)};
   if (pace_) take_bytes();
-  set_held(!next.error.empty() || pace_->holds());
+  set_held(has_budget && (!next.error.empty() || pace_->holds()));
   next.is_held = is_held_;
   if (pace_) {
     next.used_bytes = pace_->count().bytes;
@@ -153,11 +165,11 @@ void DataBudget::update() {
     next.since_ms = pace_->count().since_ms;
     next.ends_ms = pace_->ends_ms();
     const double unstored = static_cast<double>(next.used_bytes) - static_cast<double>(stored_bytes_);
-    const bool is_urgent = unstored < 0 || unstored > kUnstoredShareMax * static_cast<double>(next.budget_bytes);
+    const bool is_urgent = unstored < 0 || (has_budget && unstored > kUnstoredShareMax * static_cast<double>(next.budget_bytes));
     if (!stored_at_ || wanted_.setup().clock->now() - *stored_at_ > (is_urgent ? kCountStoreGapMin : kCountStorePeriod)) store();
   }
   if (next.error.empty()) next.error = store_error_;
-  announce(next);
+  if (has_budget) announce(next);
   use_ = std::move(next);
 }
 

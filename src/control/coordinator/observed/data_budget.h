@@ -1,5 +1,5 @@
-// DataBudget: keeps the monthly budget of a link. It adds the meter's bytes to the stored count of the month, and has the
-// dispatcher hold the link while that is ahead of its pace. Only the coordinator's thread uses it.
+// DataBudget: adds the meter's bytes to the stored count of the month. If a link has a monthly budget, the dispatcher holds it
+// while that count is ahead of its pace. Only the coordinator's thread uses it.
 #pragma once
 
 #include <memory>
@@ -29,17 +29,19 @@ class DataBudget {
   std::optional<std::size_t> held_server() const;
   // As holds(), now or a moment ago. Late tasks and results of standbys are then no sign of a slow link.
   bool has_held(std::size_t from, std::size_t to) const;
-  // Nothing if no link has a budget.
+  // Nothing without a meter.
   const std::optional<MonthlyUse>& use() const { return use_; }
 
  private:
   bool is_link(std::size_t from, std::size_t to) const;
+  dispatch::MonthlyPace pace_of(const dispatch::MonthCount& count) const;
   std::string file() const { return wanted_.setup().state_file + ".month"; }
   void follow_edit();
+  bool is_uploading() const;
   void take_bytes();
   Status load();
   void store();
-  std::string counting_error(const Link& link);
+  std::string counting_error(const Link* link);
   void set_held(bool is_held);
   void announce(const MonthlyUse& next);
 
@@ -49,7 +51,8 @@ class DataBudget {
   NewsQueue& news_;
   std::optional<std::uint64_t> revision_;  // of the wanted fleet
   std::shared_ptr<LinkMeter> meter_;
-  Bytes metered_ = 0;  // the part of the meter's bytes that is in the count
+  Bytes metered_ = 0;           // the part of the meter's bytes that is in the count
+  bool was_uploading_ = false;  // at the previous update(), or while the fleet was loaded
   std::string lane_;
   std::optional<dispatch::MonthlyPace> pace_;  // nothing until the file has been read
   bool is_held_ = false;

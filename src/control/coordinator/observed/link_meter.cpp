@@ -1,6 +1,7 @@
 #include "control/coordinator/observed/link_meter.h"
 
 #include <algorithm>
+#include <optional>
 
 #include <fmt/format.h>
 
@@ -57,10 +58,27 @@ void read_routes(LinkTally& tally) {
     for (const IpAddress& peer : ip_addresses_of(unused)) add(peer, tally.to_internet);
 }
 
-std::vector<LinkTally::Endpoint> resolved_endpoints(const Address& address) {
+std::vector<LinkTally::Endpoint> resolved_endpoints(const std::vector<Address>& addresses) {
   std::vector<LinkTally::Endpoint> endpoints;
-  for (const IpAddress& host : ip_addresses_of(address.host)) endpoints.emplace_back(host, address.port);
+  for (const Address& address : addresses)
+    for (const IpAddress& host : ip_addresses_of(address.host)) endpoints.emplace_back(host, address.port);
   return endpoints;
+}
+
+// Nothing if this host is not that of one gateway.
+std::optional<std::vector<const Link*>> own_uplinks(const Cluster& cluster) {
+  std::optional<std::vector<const Link*>> uplinks;
+  for (std::size_t node = 0; node < cluster.nodes.size(); ++node) {
+    if (cluster.nodes[node].tier == Tier::kCloud || !is_own_host(cluster.nodes[node].host)) continue;
+    if (!uplinks) uplinks.emplace();
+    for (const Link& link : cluster.links) {
+      const bool is_uplink = link.metered && cluster.nodes[static_cast<std::size_t>(link.to)].tier == Tier::kCloud;
+      if (static_cast<std::size_t>(link.from) != node || !is_uplink) continue;
+      if (!uplinks->empty() && uplinks->front()->from != link.from) return std::nullopt;
+      uplinks->push_back(&link);
+    }
+  }
+  return uplinks;
 }
 
 }  // namespace
@@ -105,21 +123,35 @@ Bytes LinkTally::add(const std::vector<TcpTraffic>& reading) {
 
 Result<std::shared_ptr<LinkMeter>> LinkMeter::start(const Cluster& cluster) {
   const Link* const link = budgeted_link(cluster);
-  if (link == nullptr) return std::shared_ptr<LinkMeter>();
+  if (link == nullptr) {
+    const auto uplinks = own_uplinks(cluster);
+    auto meter = uplinks ? start_on(cluster, *uplinks) : std::shared_ptr<LinkMeter>();
+    return meter ? std::move(*meter) : nullptr;
+  }
   const Node& gateway = cluster.nodes[static_cast<std::size_t>(link->from)];
-  const Node& server = cluster.nodes[static_cast<std::size_t>(link->to)];
   if (!is_own_host(gateway.host))
     return Error{ErrorCode::kUnsupported,
                  fmt::format("the `monthly` budget is counted on the machine of '{}', and {} is not an address of this "
                              "one: run the fleet there, or remove the key",
                              gateway.name, gateway.host)};
-  auto meter =
-      std::make_shared<LinkMeter>(link->host.empty() ? Address{server.host, server.port} : Address{link->host, link->port});
-  LinkTally tally{.server = resolved_endpoints(meter->server_), .server_round_trip = link->rtt};
+  return start_on(cluster, {link});
+}
+
+Result<std::shared_ptr<LinkMeter>> LinkMeter::start_on(const Cluster& cluster, const std::vector<const Link*>& links) {
+  std::vector<Address> servers, others;
+  for (const Link* link : links) {
+    const Node& server = cluster.nodes[static_cast<std::size_t>(link->to)];
+    servers.push_back(link->host.empty() ? Address{server.host, server.port} : Address{link->host, link->port});
+  }
+  for (std::size_t node = 0; node < cluster.nodes.size(); ++node)
+    if (!cluster.nodes[node].host.empty() && std::ranges::count(links, static_cast<NodeId>(node), &Link::to) == 0)
+      others.push_back({cluster.nodes[node].host, cluster.nodes[node].port});
+  auto meter = std::make_shared<LinkMeter>(std::move(servers));
+  // Without a server to compare with, whatever responds at once is local.
+  LinkTally tally{.server = resolved_endpoints(meter->servers_),
+                  .other_nodes = resolved_endpoints(others),
+                  .server_round_trip = links.empty() ? Millis::max() : links.front()->rtt};
   read_routes(tally);
-  for (const Node& node : cluster.nodes)
-    if (&node != &server && !node.host.empty())
-      std::ranges::copy(resolved_endpoints({node.host, node.port}), std::back_inserter(tally.other_nodes));
   const auto first = meter->reader_.read();
   if (!first) return with_context(first.error(), "the `monthly` budget cannot be counted");
   // What open connections have carried so far may belong to another month, or to an earlier count.
@@ -139,7 +171,7 @@ void LinkMeter::run() {
       misses = update() ? 0 : misses + 1;
       if (misses < kReadingsPerLookUp) return;
       misses = 0;
-      std::vector<LinkTally::Endpoint> endpoints = resolved_endpoints(server_);
+      std::vector<LinkTally::Endpoint> endpoints = resolved_endpoints(servers_);
       const MutexLock lock(mutex_);
       if (!endpoints.empty()) tally_.server = std::move(endpoints);
     });

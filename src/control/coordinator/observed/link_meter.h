@@ -1,4 +1,4 @@
-// Counts the IP bytes of a link with a monthly budget, on the host of its gateway (docs/reference/monthly-budget.md).
+// Counts the IP bytes of a site's uplink, on the host of its gateway (docs/reference/monthly-budget.md).
 #pragma once
 
 #include <map>
@@ -48,23 +48,25 @@ class LinkMeter {
     std::string error = {};  // of the latest attempt; the next one makes up for it
   };
 
-  // Null if no link has a budget. kUnsupported if this host cannot count it.
+  // Counts the link with a budget: kUnsupported if this host cannot. Without a budget it counts the remote sinks, and the metered
+  // links from this host's gateway to nodes of tier `cloud`; null if it cannot, or if this host has no node or several gateways.
   static Result<std::shared_ptr<LinkMeter>> start(const Cluster& cluster);
-  explicit LinkMeter(Address server) : server_(std::move(server)) {}
+  explicit LinkMeter(std::vector<Address> servers) : servers_(std::move(servers)) {}
   ~LinkMeter() { stop_.cancel(); }
   LinkMeter(const LinkMeter&) = delete;
   LinkMeter& operator=(const LinkMeter&) = delete;
 
-  const Address& server() const { return server_; }
+  const std::vector<Address>& servers() const { return servers_; }
   // As of the latest update().
   Reading reading() const;
   // Reads the counters now. Returns whether a connection to the server is open.
   bool update();
 
  private:
+  static Result<std::shared_ptr<LinkMeter>> start_on(const Cluster& cluster, const std::vector<const Link*>& links);
   void run();
 
-  const Address server_;
+  const std::vector<Address> servers_;
   const TcpTrafficReader reader_;
   mutable Mutex mutex_;
   LinkTally tally_ TIDELINE_GUARDED_BY(mutex_);

@@ -77,7 +77,7 @@
  * @property {string} [state_error]
  * @property {number} [internal_errors]
  * @property {Certificate} [certificate] of the coordinator
- * @property {Monthly} [monthly] absent if no link has a data budget
+ * @property {Monthly} [monthly] its `budget_bytes` are 0 if no link has a budget
  * @property {Record<string, SiteSink>} [sinks] by destination
  * @property {{revision: number, lost: number, error?: string}} [visits] absent if they are not recorded
  * @property {{count: number, alert: number, silent: number, full?: boolean, attention: Sensor[]}} [sensors]
