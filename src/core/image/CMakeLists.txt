@@ -1,6 +1,6 @@
 tideline_library(image LOOPS
   SOURCES decode.cpp draw.cpp encode.cpp exif.cpp jpeg.cpp letters.cpp png.cpp resample.cpp resize.cpp stb_png.cpp stored_png.cpp
-  DEPENDS tideline_base
+  DEPENDS tideline_base tideline_platform
   PRIVATE turbojpeg ZLIB::ZLIB)
 # The font is part of the program, so that letters need no file where it runs. The compiler's cache leaves out what includes a file
 # in this way.

@@ -7,6 +7,7 @@
 #include "core/base/units.h"
 #include "core/image/formats.h"
 #include "core/image/image.h"
+#include "core/platform/memory_claim.h"
 
 namespace tideline {
 
@@ -61,8 +62,15 @@ Result<ImageInfo> image_info(std::span<const std::byte> file) {
 
 Result<Image> decode_image(std::span<const std::byte> file, PixelOrder order, std::uint32_t reduction_max) {
   TIDELINE_TRY(const ImageInfo info, image_info(file));
-  return info.format == ImageFormat::kJpeg ? image::decode_jpeg(file, info, order, reduction_max)
-                                           : image::decode_png(file, info, order);
+  const bool is_jpeg = info.format == ImageFormat::kJpeg;
+  auto claim = claim_memory(is_jpeg ? image::jpeg_decoding_bytes(file, info, order, reduction_max)
+                                    : image::png_decoding_bytes(file, info));
+  if (!claim) {
+    Error error = std::move(claim).error();
+    error.message = fmt::format("decoding the image of {}x{} pixels {}", info.width, info.height, error.message);
+    return error;
+  }
+  return is_jpeg ? image::decode_jpeg(file, info, order, reduction_max) : image::decode_png(file, info, order);
 }
 
 }  // namespace tideline

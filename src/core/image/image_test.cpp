@@ -14,6 +14,9 @@
 
 #include "core/base/limits.h"
 #include "core/platform/files.h"
+#include "core/platform/host.h"
+#include "core/platform/memory_ceiling.h"
+#include "core/platform/memory_claim.h"
 
 namespace tideline {
 namespace {
@@ -242,6 +245,29 @@ TEST(Jpeg, HugeSizesAreRefusedFromTheHeader) {
   ASSERT_FALSE(image);
   EXPECT_EQ(image.error().code, ErrorCode::kInvalidArgument);
   EXPECT_NE(image.error().message.find("61680x61680"), std::string::npos) << image.error().message;
+}
+
+TEST(Image, DecodingStaysWithinTheMemoryLimit) {
+  const auto claiming = [](int flags, std::string_view marker) {
+    std::string file = jpeg_of(std::vector<unsigned char>(256, 100), 16, 16, TJPF_GRAY, TJSAMP_GRAY, flags);
+    return file.replace(file.find(marker) + 5, 4, "\x1f\x40\x2e\xe0");  // 12000 x 8000
+  };
+  const std::string baseline = claiming(0, "\xff\xc0"), progressive = claiming(TJFLAG_PROGRESSIVE, "\xff\xc2");
+  const auto message = [](const std::string& file, std::uint32_t reduction) {
+    const auto image = decode_image(as_span(file), PixelOrder::kRgb, reduction);
+    return image ? "" : image.error().message;
+  };
+  set_memory_ceiling(kMemoryCeilingMin);
+  EXPECT_THAT(message(baseline, 1), testing::HasSubstr("12000x8000 pixels needs 288 MB, but the memory limit"));
+  EXPECT_THAT(message(baseline, 8), testing::Not(testing::HasSubstr("but the memory limit")));
+  EXPECT_THAT(message(progressive, 8), testing::HasSubstr("but the memory limit"));
+  EXPECT_THAT(message(PngWriter(5000, 5000, 8, 2).finish(""), 1), testing::HasSubstr("but the memory limit"));
+  set_memory_ceiling(0);
+  // It fits once another picture has gone.
+  auto other = claim_memory(memory_share_bytes() / 2);
+  EXPECT_EQ(decode_image(as_span(photo("china")), PixelOrder::kRgb).error().code, ErrorCode::kOverloaded);
+  other.value().reset();
+  EXPECT_EQ(message(photo("china"), 1), "");
 }
 
 // A progressive file may repeat its scans for ever, each of them a pass over the whole picture.

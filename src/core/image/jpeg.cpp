@@ -120,6 +120,32 @@ Result<ImageInfo> jpeg_info(std::span<const std::byte> file) {
   return header.info;
 }
 
+Bytes jpeg_decoding_bytes(std::span<const std::byte> file, const ImageInfo& info, PixelOrder order, std::uint32_t reduction_max) {
+  constexpr unsigned kStartOfScan = 0xda, kFrameFirst = 0xc0, kFrameLast = 0xcf;
+  constexpr std::array kNoFrames{0xc4U, 0xc8U, 0xccU};
+  const auto at = [&](std::size_t i) { return i < file.size() ? static_cast<unsigned>(file[i]) : 0; };
+  // The samples of all components in the area of `widest` x `tallest` pixels.
+  unsigned components = 3, samples = 3, widest = 1, tallest = 1;
+  std::size_t i = 2;
+  for (; at(i) == 0xff && at(i + 1) != kStartOfScan; i += 2 + (at(i + 2) << 8 | at(i + 3))) {
+    if (at(i + 1) < kFrameFirst || at(i + 1) > kFrameLast || std::ranges::count(kNoFrames, at(i + 1)) > 0) continue;
+    components = at(i + 9);
+    samples = 0;
+    for (std::size_t c = 0; c < components; ++c) {
+      const unsigned across = at(i + 11 + 3 * c) >> 4, down = at(i + 11 + 3 * c) & 0xf;
+      samples += across * down;
+      widest = std::max(widest, across);
+      tallest = std::max(tallest, down);
+    }
+  }
+  const Bytes pixels = Bytes{info.width} * info.height;
+  const std::uint32_t reduction = reduction_of(info, reduction_max);
+  const unsigned pixel_bytes = (order == PixelOrder::kGrey ? 1U : 3U) + (components == 4 ? 4U : 0U);
+  // With several scans the decoder keeps all coefficients, of two bytes each, whatever the reduction.
+  const bool has_one_scan = at(i) == 0xff && scans_at_most(file.subspan(i)) <= 1;
+  return pixels / reduction / reduction * pixel_bytes + (has_one_scan ? 0 : 2 * pixels * samples / widest / tallest);
+}
+
 Result<Image> decode_jpeg(std::span<const std::byte> file, const ImageInfo& info, PixelOrder order, std::uint32_t reduction_max) {
   const std::uint64_t pixels = std::uint64_t{info.width} * info.height;
   if (scans_at_most(file) > limits::kImageScanPixelsMax / pixels)

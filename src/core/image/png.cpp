@@ -70,6 +70,16 @@ Result<ImageInfo> png_info(std::span<const std::byte> file) {
   return ImageInfo{ImageFormat::kPng, big_endian(header.data.data()), big_endian(header.data.data() + 4)};
 }
 
+Bytes png_decoding_bytes(std::span<const std::byte> file, const ImageInfo& info) {
+  constexpr std::size_t kDepthAt = 24, kColourTypeAt = 25, kInterlaceAt = 28;
+  const auto at = [&](std::size_t i) { return std::to_integer<unsigned>(file[i]); };
+  // Only grey and RGB have no alpha channel, and the result has three channels at most.
+  const Bytes channels = at(kColourTypeAt) == 0 || at(kColourTypeAt) == 2 ? 3 : 4;
+  // The inflated rows and the pixels, and a buffer for each of them that an interlaced file outgrows.
+  const Bytes copies = at(kInterlaceAt) == 0 ? 2 : 4;
+  return file.size() + copies * info.width * info.height * channels * (at(kDepthAt) > 8 ? 2 : 1);
+}
+
 Result<Image> decode_png(std::span<const std::byte> file, const ImageInfo& info, PixelOrder order) {
   TIDELINE_CHECK_OK(check_chunks(file));
   const std::uint64_t pixels = std::uint64_t{info.width} * info.height;

@@ -9,6 +9,7 @@
 
 #include "core/base/limits.h"
 #include "core/image/image.h"
+#include "core/platform/memory_claim.h"
 #include "core/tensor/half.h"
 #include "models/input/picture_batch.h"
 
@@ -86,6 +87,9 @@ Result<Tensor> decode(const InputSection& section, const TensorView& in) {
   TIDELINE_TRY(const int orientation, applied_orientation(section, in.bytes));
   TIDELINE_TRY(const std::uint32_t reduction, reduction_max(section, in.bytes, orientation));
   TIDELINE_TRY(Image image, decode_image(in.bytes, pixel_order(section.channels), reduction));
+  if (orientation == 1) return tensor_of(std::move(image));
+  auto claim = claim_memory(image.pixels.size());
+  if (!claim) return with_context(std::move(claim).error(), "rotating the image");
   return tensor_of(orient_image(std::move(image), orientation));
 }
 
