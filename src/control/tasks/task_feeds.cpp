@@ -143,7 +143,7 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
     if (!video) return with_context(std::move(video).error(), context());
     auto recording = std::make_shared<RecordingFeed>(std::make_shared<CameraFeed>(
         std::move(*video), decode, camera::frame_gap_max(task.frames.timeout, task.rate_hz), wanted, image));
-    return std::shared_ptr<FrameFeed>(std::make_shared<RetryingFeed>(std::move(recording)));
+    return std::shared_ptr<FrameFeed>(std::make_shared<RetryingFeed>(std::move(recording), !inputs.loaded->chain.state.empty()));
   }
   const Key key{task.frames.kind, connection_key(task.frames)};
   const Demand& demand = add_demand(task);

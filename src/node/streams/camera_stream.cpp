@@ -24,12 +24,12 @@
 #include "runtime/camera/video_piece.h"
 #include "runtime/deploy/kept_request.h"
 #include "runtime/deploy/stream_budget.h"
-#include "runtime/deploy/waiting_request.h"
 #include "runtime/events/pending_drops.h"
 #include "runtime/events/result_details.h"
 #include "runtime/events/stored_result.h"
 #include "runtime/gating/source_rules.h"
 #include "runtime/pipeline/camera_feed.h"
+#include "runtime/pipeline/retrying_feed.h"
 
 namespace tideline::streams {
 namespace {
@@ -158,16 +158,8 @@ class CameraStream::Routes final : public Executor {
     std::shared_ptr<Executor> plan = pinned_ ? std::move(pinned_) : stream_.plans_;
     const std::shared_ptr<SourceGates> gates = stream_.gates_;
     const std::shared_ptr<StreamBudget> budget = stream_.budget_;
-    // A piece of video cannot be repeated without its predecessors.
-    const bool waits = stream_.camera_ && stream_.camera_->is_lossless() && !request.frame.is_video;
     lock.unlock();
     if (!plan) return is_being_moved();
-    const auto next_plan = [&stream = stream_](const Error& error) {
-      stream.note_retry(error);
-      const std::lock_guard guard(stream.mutex_);
-      return stream.plans_;
-    };
-    if (waits) plan = waiting_out_outages(std::move(plan), next_plan, stream_.stop_);
     if (budget) plan = budget->watch(std::move(plan));
     return gates ? gates->start(plan, timed) : plan->start(timed);
   }
@@ -234,7 +226,10 @@ class CameraStream::Current final : public Source, public Executor {
       return;
     const auto previous = std::exchange(camera_, stream_.camera_);
     lock.unlock();
-    if (camera_ != previous) first_ms_.reset();
+    if (camera_ != previous) {
+      first_ms_.reset();
+      recording_.reset();
+    }
     // Both readers were open for a while, so what the new one holds may be older than the last frame of the previous one.
     if (previous && camera_ && camera_ != previous && !camera_->is_lossless() && !is_video(codec_of(now_->request)))
       (void)camera_->wait(Clock::now(), stream_.stop_);
@@ -246,14 +241,23 @@ class CameraStream::Current final : public Source, public Executor {
         states = hosted_->windows->feed().states_for(fmt::format("{} {}", stream_.id_.hex(), fmt::join(program.task.state, " ")));
       front_ = program.open_stream(routes_, stream_.pool_, hosted_->crops, Millis(1e3 / rate_hz), std::move(states));
     }
-    std::shared_ptr<FrameFeed> feed = hosted_->windows;
-    if (camera_)
-      feed = std::make_shared<CameraFeed>(
-          camera_, [inputs = program.inputs](std::string_view image) { return inputs.with_image(image); },
-          camera::kDefaultTimeout, [this] { return camera::demand_for(now_->request.frame_scale, wants_images_); },
-          program.inputs.position);
+    const std::shared_ptr<FrameFeed> feed = camera_ ? camera_feed() : hosted_->windows;
     source_ = std::make_unique<LiveSource>(feed, SourceOptions{.rate_per_s = feed->is_paced() ? rate_hz : 0}, Clock::now(),
                                            [this] { return now_->request.takes_pixels; });
+  }
+
+  std::shared_ptr<FrameFeed> camera_feed() {
+    const StreamProgram& program = hosted_->program;
+    auto feed = std::make_shared<CameraFeed>(
+        camera_, [inputs = program.inputs](std::string_view image) { return inputs.with_image(image); }, camera::kDefaultTimeout,
+        [this] { return camera::demand_for(now_->request.frame_scale, wants_images_); }, program.inputs.position);
+    if (!camera_->is_lossless()) return feed;
+    // It outlives changes of the plan, with the frames that have no result yet.
+    if (recording_)
+      recording_->replace(std::move(feed));
+    else
+      recording_ = std::make_shared<RetryingFeed>(std::move(feed), !program.task.state.empty());
+    return recording_;
   }
 
   // Adds what the plan and the store need.
@@ -283,7 +287,8 @@ class CameraStream::Current final : public Source, public Executor {
   CameraStream& stream_;
   Begun now_;
   std::shared_ptr<camera::FrameReader> camera_;
-  std::optional<std::int64_t> first_ms_;  // the time of its first frame, if it is a video that is read in full
+  std::shared_ptr<RetryingFeed> recording_;  // of `camera_`, if that is read in full
+  std::optional<std::int64_t> first_ms_;     // the time of its first frame, if it is a video that is read in full
   bool wants_images_ = false;
   std::uint64_t interval_us_ = 0;
   std::unique_ptr<LiveSource> source_;

@@ -36,8 +36,19 @@ class RetryingFeed::Ticket final : public FrameTicket {
   const std::uint64_t number_;
 };
 
+void RetryingFeed::replace(std::shared_ptr<FrameFeed> recording) {
+  const MutexLock lock(mutex_);
+  recording_.swap(recording);
+}
+
+std::shared_ptr<FrameFeed> RetryingFeed::recording() const {
+  const MutexLock lock(mutex_);
+  return recording_;
+}
+
 bool RetryingFeed::settle(std::uint64_t number, bool has_outcome) {
   const MutexLock lock(mutex_);
+  settled_.notify_all();
   if (has_outcome && (returned_.empty() || number < *returned_.begin())) {
     kept_.erase(number);
     return true;
@@ -63,30 +74,39 @@ FedFrame RetryingFeed::issue(std::uint64_t number) {
 }
 
 std::optional<FedFrame> RetryingFeed::wait(SteadyTime deadline, const CancelToken& cancel) {
+  const auto watch = cancel.watch([this] {
+    const MutexLock lock(mutex_);
+    settled_.notify_all();
+  });
   MutexLock lock(mutex_);
   if (returned_.empty()) {
     ++readers_;
     lock.unlock();
     std::optional<FedFrame> frame;
-    guarded("reading a recording", [&] { frame = recording_->wait(deadline, cancel); });
+    guarded("reading a recording", [&] { frame = recording()->wait(deadline, cancel); });
     lock.lock();
     --readers_;
+    if (frame && frame->kind == FedFrame::Kind::kVideo) return frame;
     if (frame) {
       kept_.emplace(++last_number_, std::move(*frame));
       returned_.insert(last_number_);
     }
   }
-  const SteadyTime now = std::chrono::steady_clock::now();
-  if (retry_at_ && now >= *retry_at_ && returned_.size() == kept_.size()) retry_at_.reset();
-  if (!retry_at_ && !returned_.empty()) return issue(*returned_.begin());
-  if (kept_.empty()) return std::nullopt;
-  lock.unlock();
-  (void)cancel.wait_for(std::clamp<Nanos>(deadline - now, Nanos(0), kRecordingRetryDelay));
+  while (!kept_.empty()) {
+    const SteadyTime now = std::chrono::steady_clock::now();
+    const bool is_any_in_flight = returned_.size() < kept_.size();
+    if (retry_at_ && now >= *retry_at_ && !is_any_in_flight) retry_at_.reset();
+    if (!retry_at_ && !returned_.empty() && !(is_serial_ && is_any_in_flight)) return issue(*returned_.begin());
+    if (now >= deadline || cancel.cancelled()) break;
+    (void)settled_.wait_until(lock, std::min(deadline, retry_at_ && *retry_at_ > now ? *retry_at_ : now + kRecordingRetryDelay));
+    // The recording may have a frame by now.
+    if (returned_.empty()) break;
+  }
   return std::nullopt;
 }
 
 FrameCounts RetryingFeed::counts() const {
-  FrameCounts counts = recording_->counts();
+  FrameCounts counts = recording()->counts();
   const MutexLock lock(mutex_);
   counts.ended = counts.ended && kept_.empty() && readers_ == 0;
   return counts;

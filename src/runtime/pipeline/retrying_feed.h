@@ -18,21 +18,30 @@ namespace tideline {
 // REQUIRES: a shared pointer owns it.
 class RetryingFeed final : public FrameFeed, public std::enable_shared_from_this<RetryingFeed> {
  public:
-  explicit RetryingFeed(std::shared_ptr<FrameFeed> recording) : recording_(std::move(recording)) {}
+  // `is_serial`: one frame is in flight at a time. Recurrent state would otherwise run ahead of a frame that is retried.
+  explicit RetryingFeed(std::shared_ptr<FrameFeed> recording, bool is_serial = false)
+      : is_serial_(is_serial), recording_(std::move(recording)) {}
 
+  // Further frames come from this feed, which continues the same recording.
+  void replace(std::shared_ptr<FrameFeed> recording);
+
+  // A piece of video cannot be repeated without its predecessors, and has no ticket.
   std::optional<FedFrame> wait(SteadyTime deadline, const CancelToken& cancel) override;
   // It has ended when all frames have an outcome.
   FrameCounts counts() const override;
-  bool counts_every_frame() const override { return recording_->counts_every_frame(); }
+  bool counts_every_frame() const override { return recording()->counts_every_frame(); }
 
  private:
   class Ticket;
+  std::shared_ptr<FrameFeed> recording() const;
   FedFrame issue(std::uint64_t number) TIDELINE_REQUIRES(mutex_);
   // Ends the frame's flight. Returns whether its outcome is final.
   bool settle(std::uint64_t number, bool has_outcome);
 
-  const std::shared_ptr<FrameFeed> recording_;
+  const bool is_serial_;
   mutable Mutex mutex_;
+  Condition settled_;
+  std::shared_ptr<FrameFeed> recording_ TIDELINE_GUARDED_BY(mutex_);
   std::map<std::uint64_t, FedFrame> kept_ TIDELINE_GUARDED_BY(mutex_);
   std::set<std::uint64_t> returned_ TIDELINE_GUARDED_BY(mutex_);  // The other kept frames are in flight.
   std::uint64_t last_number_ TIDELINE_GUARDED_BY(mutex_) = 0;

@@ -41,5 +41,18 @@ TEST(RetryingFeed, ContinuesFromAFrameThatWasRetriedOrAbandoned) {
   EXPECT_TRUE(feed->counts().ended);
 }
 
+TEST(RetryingFeed, WithStateNoFrameRunsAheadOfAnother) {
+  const auto feed = std::make_shared<RetryingFeed>(std::make_shared<SixFrames>(), true);
+  const auto next = [&] { return feed->wait(std::chrono::steady_clock::now() + std::chrono::hours(1), {}).value(); };
+  const FedFrame first = next();
+  EXPECT_FALSE(feed->wait(std::chrono::steady_clock::now(), {}));
+  first.ticket->retry();
+  const FedFrame again = next();
+  EXPECT_EQ(again.taken_ms, 1);
+  EXPECT_FALSE(feed->wait(std::chrono::steady_clock::now(), {}));
+  EXPECT_TRUE(again.ticket->claim());
+  EXPECT_EQ(next().taken_ms, 2);
+}
+
 }  // namespace
 }  // namespace tideline
