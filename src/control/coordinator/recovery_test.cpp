@@ -414,6 +414,9 @@ TEST(SickServer, ARefusedShareIsPlannedAgainWhenTheServerIsFaster) { (void)run_s
 // In this one it returns 50 times slower, and the cameras are sparse.
 TEST(SickServer, HedgesStayInTimeWhenARouteBecomesSlow) { (void)run_sick_server(Fixtures(), 434); }
 
+// In this one it is shared and 50 times slower, and a split camera would fill its gateway.
+TEST(SickServer, CopiesLeaveAFullGatewayToItsOwnRuns) { (void)run_sick_server(Fixtures(), 1524); }
+
 // The gateway carries 4 of their 6 frames a second.
 Configuration two_cameras() {
   return {.tasks = {{"a", {.rate_hz = 3}}, {"b", {.rate_hz = 3}}}, .is_server_remote = true, .has_frames = true};

@@ -240,7 +240,16 @@ class Dispatcher::Selection {
       return route.engine->has_room(now_, work);
     }
     // A copy preempts no run.
-    return route.has_room(now_, is_spare) && (relied_on_ == nullptr || route.has_engine_room(now_, true));
+    return route.has_room(now_, is_spare) &&
+           (relied_on_ == nullptr || (route.has_engine_room(now_, true) && can_afford_copy(route)));
+  }
+
+  // The copy of a split route runs its first blocks on the gateway too. Without time for both, no local run may wait for it.
+  bool can_afford_copy(const RouteState& route) const {
+    if (route.engine != relied_on_->engine) return true;
+    const double copies = task_.contract.guaranteed_hz * route.engine_time.count() / 1e3 / route.terms.workers;
+    const auto awaits_gateway = [&](const auto& entry) { return !has_tried(entry.second, *relied_on_); };
+    return route.engine->demand_from(route.priority) + copies <= 1 || std::ranges::count_if(task_.frames, awaits_gateway) <= 1;
   }
 
   bool must_start(const Frame& frame) const {
@@ -433,6 +442,7 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   const bool was_preempted = ended.engine != nullptr && ended.engine->was_preempted(attempt);
   if (ended.engine != nullptr) ended.engine->end(attempt);
   if (ended.link != nullptr && ended.link->end(now, attempt, is_measured)) shortfalls_[ended.link] = now + kShortfallTime;
+  if (ended.link != nullptr && ending.kind == kDropped) ended.link->note_loss(now);
   const auto owner = tasks_.find(ended.task);
   if (owner == tasks_.end()) return;
   Task& task = owner->second;

@@ -32,8 +32,10 @@ class LinkLane {
   bool is_idle() const { return claims_.empty(); }
   // An attempt has exceeded its latency and the allowance.
   bool is_stalled(Millis now) const;
-  // An attempt has taken longer than its whole deadline in the last minute.
+  // An attempt has taken longer than its whole deadline in the last minute, or there was a loss.
   bool has_been_late(Millis now) const;
+  // A node's queue has dropped a frame, which it does before the deadline.
+  void note_loss(Millis now) { late_at_ = now; }
   // False once guaranteed attempts keep taking longer than their whole deadline.
   bool meets_deadlines(Millis now) const;
   bool has_room(Millis now, const Work& work) const;
