@@ -241,6 +241,8 @@ Result<PlanResult> keep_up(const PlanRequest& request, PlanResult fastest, doubl
   const double period_ms = 1e3 / rate_per_s;
   if (keeps(Objective::kPeriod, fastest.values.period_ms, period_ms)) return fastest;
   PlanRequest of_stream = request;
+  // Alternating between nodes balances them on paper, but each request then queues at every crossing.
+  of_stream.question.no_return = true;
   std::optional<double>& limit = of_stream.question.limits.by[static_cast<std::size_t>(Objective::kPeriod)];
   limit = period_ms;
   auto result = run_planner(of_stream, "auto");

@@ -198,6 +198,8 @@ std::optional<PlanId> ModelReplanner::best(const Conditions& conditions) {
     result = run_planner(request, "auto");
   }
   if (result && rate_per_s_ > 0 && !keeps(Objective::kPeriod, result->values.period_ms, 1e3 / rate_per_s_)) {
+    // As for the first plan, a rate is no reason to alternate between nodes.
+    question.no_return = true;
     const std::optional<double> asked = std::exchange(limit_on(question, Objective::kPeriod), 1e3 / rate_per_s_);
     auto faster = run_planner(request, "auto");
     if (!faster) {
