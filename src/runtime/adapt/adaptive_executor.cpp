@@ -65,9 +65,13 @@ dispatch::DispatchOptions AdaptiveExecutor::dispatch_options() {
 void AdaptiveExecutor::observe(const Route& route, const InferRequest& request, const InferResponse& response,
                                std::uint32_t others) {
   std::vector<Sample> samples = options_.observe ? options_.observe(route.plan, response, others) : std::vector<Sample>();
-  // A hedge yields to all other work.
-  if (request.spare_rank > 0) std::erase_if(samples, [](const Sample& sample) { return sample.kind == Sample::Kind::kSlowdown; });
   const Lock lock(mutex_);
+  // A standby yields to all other work, so its time can show only that a node is faster than believed.
+  if (request.spare_rank > 0)
+    std::erase_if(samples, [&](const Sample& sample) {
+      return sample.kind == Sample::Kind::kSlowdown &&
+             (sample.index >= conditions_.nodes.size() || sample.value >= conditions_.nodes[sample.index].slowdown);
+    });
   // Borrowed inputs end with their request.
   if (!options_.sample && !request.frame.is_video && request.inputs.use_count() > 0) sample_ = request.inputs;
   if (next_.samples.size() < kSamplesMax) next_.samples.insert(next_.samples.end(), samples.begin(), samples.end());
@@ -125,6 +129,7 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
 
 void AdaptiveExecutor::control(ControlState state) {
   const Nanos period = nanos_of(std::min(kStepPeriodMax, options_.control.switch_interval / kStepsPerInterval));
+  std::uint64_t lost = 0;
   while (true) {
     Lock lock(mutex_);
     has_news_.wait_for(lock, stop_.source().get_token(), period, [&] { return is_urgent_; });
@@ -133,6 +138,8 @@ void AdaptiveExecutor::control(ControlState state) {
     Observation seen = std::exchange(next_, {});
     lock.unlock();
     seen.now = AdaptClock::now() - began_;
+    const std::uint64_t lost_before = std::exchange(lost, dispatcher_.traffic().lost);
+    seen.has_losses = has_loss_.exchange(false) || lost > lost_before;
     if (costs_are_frozen()) seen.samples.clear();
     // On a copy: a step that runs out of memory must not end the adaptation.
     guarded("adapting the plan", [&] {

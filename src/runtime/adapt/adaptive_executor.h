@@ -7,6 +7,7 @@
 //   TIDELINE_TRY(const InferResponse response, executor->run(request));
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
@@ -66,6 +67,8 @@ class AdaptiveExecutor final : public Executor {
   // Nothing while no plan is ready.
   std::optional<PlanId> active() const { return dispatcher_.active(); }
   AdaptReport report() const;
+  // The caller has given up a request before it came here.
+  void note_loss() const { has_loss_ = true; }
 
  private:
   struct Recorded {
@@ -99,6 +102,7 @@ class AdaptiveExecutor final : public Executor {
   LinkProber prober_;
   const SteadyTime began_ = std::chrono::steady_clock::now();
   const CancelToken stop_;
+  mutable std::atomic<bool> has_loss_ = false;  // since the last step
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::condition_variable_any has_news_;  // for the controller

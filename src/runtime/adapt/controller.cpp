@@ -47,6 +47,8 @@ constexpr Millis kUrgentRetryMax{1000};
 constexpr double kProbePeriod = 0.2;
 constexpr double kProbePeriodMax = 2;
 constexpr double kTrialPeriod = 0.5;
+// For so long after a lost request, a recovery matters more than what it costs to look for it.
+constexpr double kLossMemory = 1;
 // A gain must last so long, and so long that gain x duration reaches kRegret.
 constexpr double kConfirmation = 0.1;
 constexpr double kRegret = 0.05;
@@ -95,7 +97,12 @@ class Step {
  private:
   Millis intervals(double count) const { return count * state_.settings.switch_interval; }
 
-  Millis back_off() const { return kBackOffShare * (now_ - *state_.steady_since); }
+  bool is_losing() const { return now_ - state_.loss_at < intervals(kLossMemory); }
+
+  Millis back_off() const {
+    const Millis rest = kBackOffShare * (now_ - *state_.steady_since);
+    return is_losing() ? std::min(rest, intervals(kTrialPeriod)) : rest;
+  }
 
   const std::optional<Outlook>& outlook(PlanId plan) {
     const auto [known, is_new] = outlooks_.try_emplace(plan);
@@ -129,6 +136,7 @@ class Step {
 
   void observe(const Observation& seen) {
     if (!state_.steady_since) state_.steady_since = now_;
+    if (seen.has_losses) state_.loss_at = now_;
     state_.estimator.add(seen.samples);
     for (const Sample& sample : seen.samples) note_traffic(sample, seen);
     for (const Observation::Health& node : seen.nodes) {
@@ -413,9 +421,9 @@ class Step {
   void try_recovery() {
     const Installation* const plan = by_plan(state_.recovery);
     if (plan == nullptr || !plan->is_ready() || plan->key == state_.active || !outlook(plan->route.plan)) return;
+    const Millis rest = is_losing() ? Millis(0) : kRestFactor * outlook(plan->route.plan)->latency;
     const Millis period =
-        std::max(std::clamp(kRestFactor * outlook(plan->route.plan)->latency, intervals(kTrialPeriod), intervals(kHoldMax)),
-                 std::min(back_off(), kTrialBackOffMax));
+        std::max(std::clamp(rest, intervals(kTrialPeriod), intervals(kHoldMax)), std::min(back_off(), kTrialBackOffMax));
     if (now_ - state_.trials[plan->key].passed_at < period) return;
     for (std::size_t i = 0; i < state_.nodes.size(); ++i)
       if (state_.conditions.nodes[i].slowdown > kSlow && now_ - state_.nodes[i].sampled_at >= period) return start_trial(*plan);

@@ -63,6 +63,7 @@ struct Observation {
   std::vector<InstallId> ready = {};   // the outcomes of kInstall and kTrial
   std::vector<Failure> failures = {};  // the same, and of requests
   bool has_new_demand = false;         // the planner answers differently, although the conditions are the same
+  bool has_losses = false;             // a request was refused, dropped or late
 };
 
 struct Action {
@@ -136,6 +137,7 @@ struct ControlState {
   std::optional<PlanId> recovery = {};  // the best plan if slow, idle nodes have recovered
   // Whether another plan would be better if the unused links were fast. Nothing: not known for these conditions.
   std::optional<bool> wants_links = {};
+  Millis loss_at = kNever;
   std::optional<Millis> steady_since = {};  // the first step, the last switch, or the last time a link went up or down
 
   dispatch::RouteSet routes;

@@ -146,6 +146,22 @@ TEST_F(Controller, AnUnusedLinkBacksOffToItsBudgetAndIsStillTakenBack) {
   EXPECT_EQ(active_, kRemote);
 }
 
+TEST_F(Controller, ACallerThatLosesRequestsReturnsAtOnceAfterALongSlowdown) {
+  for (double* const cause : {&slowdown_, &bandwidth_}) {
+    *cause = cause == &slowdown_ ? 50 : 0.02;
+    run_for(std::chrono::minutes(30));
+    for (const double seconds : {20, 5}) {
+      ASSERT_EQ(active_, kLocal);
+      if (seconds == 5) *cause = 1;
+      for (int i = 0; i < 2 * seconds; ++i) {
+        seen_.has_losses = true;
+        run_for(Millis(500));
+      }
+    }
+    EXPECT_EQ(active_, kRemote);
+  }
+}
+
 TEST_F(Controller, ALinkThatCannotHelpIsMeasuredOnlyWhenItCan) {
   planner_.server_ms = 500;
   seen_.has_new_demand = true;

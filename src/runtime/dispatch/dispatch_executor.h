@@ -108,6 +108,7 @@ class DispatchExecutor final : public Executor {
     std::uint32_t in_flight = 0;
     std::uint64_t retries = 0;
     std::uint64_t hedges = 0;  // attempts that ran beside another one of their request
+    std::uint64_t lost = 0;    // requests that were dropped, timed out or missed their deadline
   };
 
   DispatchExecutor(DispatchHub& hub, DispatchOptions options);

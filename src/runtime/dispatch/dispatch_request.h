@@ -188,6 +188,8 @@ class DispatchHub::Request final : public Executor::Pending {
     return request_.frame.arrived != SteadyTime() ? Millis(request_.frame.arrived.time_since_epoch()) : began_;
   }
 
+  bool is_overdue() const { return owner_.contract_.deadline && dispatch_now() > arrived() + *owner_.contract_.deadline; }
+
   wire::Urgency urgency_of(const Action& action, const Attempt& attempt) const {
     const Contract& contract = owner_.contract_;
     if (!contract.deadline) return {};
@@ -328,6 +330,7 @@ class DispatchHub::Request final : public Executor::Pending {
   void finish(const Attempt& winner, const Route& route, InferResponse response) TIDELINE_REQUIRES(hub_.mutex_) {
     const Millis lost = winner.began - began_;
     response.latency += lost;
+    if (is_overdue()) ++owner_.traffic_.lost;
     if (!owner_.overtaken_.empty()) response.overtaken = std::exchange(owner_.overtaken_, {});
     outcome_ = std::move(response);
     if (owner_.shed_.erase(number_) > 0) queue_oldest_shed();
@@ -345,6 +348,7 @@ class DispatchHub::Request final : public Executor::Pending {
   }
 
   void fail(Error error) TIDELINE_REQUIRES(hub_.mutex_) {
+    if (error.code == ErrorCode::kDeadlineExceeded || is_overdue()) ++owner_.traffic_.lost;
     outcome_ = std::move(error);
     withdraw();
     changed_.notify_all();
@@ -352,6 +356,7 @@ class DispatchHub::Request final : public Executor::Pending {
 
   void drop(bool is_guaranteed) TIDELINE_REQUIRES(hub_.mutex_) {
     changed_.notify_all();
+    ++owner_.traffic_.lost;
     outcome_ = dropped_frame_error();
     is_shortfall_ = is_guaranteed;
     cancel_dependents();
