@@ -7,6 +7,7 @@ import hashlib
 import importlib
 import json
 import os
+import re
 import shutil
 import unittest
 from typing import Any
@@ -14,9 +15,9 @@ from typing import Any
 import numpy as np
 import onnx
 import onnxruntime
-from harness import ROOT, Case, frozen_costs, write_json
+from harness import ROOT, Case, frozen_costs, wait_for, write_json
 from open_models import GENERATED, PLAIN, PYRAMID, TEXT, TRAINED, Feed, Subject
-from served import Reply, Server
+from served import Reply, Server, receive
 
 SEED = int(os.environ.get("SEED", "124"))
 MODEL = "net.onnx --input sample --cluster site.yaml"
@@ -336,6 +337,55 @@ class Routes(TwoNodes):
         self.server.stop()
         self.server.start()
         self.wait_for("no return to the server", lambda: all("switching to" in service.output for service in services))
+
+
+class Overload(Case):
+    """Two equal nodes, and a model whose four layers take 2, 2, 1 and 1 ms by its profile."""
+
+    def setUp(self) -> None:
+        self.enterContext(frozen_costs())
+        self.use_folder()
+        layers = [onnx.helper.make_node("Sin", [f"x{n}"], [f"x{n + 1}"], f"layer{n}") for n in range(4)]
+        ends = ([onnx.helper.make_tensor_value_info(f"x{n}", onnx.TensorProto.FLOAT, [1])] for n in (0, 4))
+        onnx.save(onnx.helper.make_model(onnx.helper.make_graph(layers, "net", *ends), ir_version=8,
+                                         opset_imports=[onnx.helper.make_opsetid("", 17)]), self.folder / "net.onnx")
+        self.tideline("profile net.onnx --time 20ms --threads 1 --codecs none --out profile.json")
+        profile = json.loads((self.folder / "profile.json").read_text())
+        for block, ms in zip(profile["blocks"], (2, 2, 1, 1), strict=True):
+            block.update(time_ms=ms, spread_ms=0)
+        for cut in profile["cuts"]:
+            cut.update(start_ms=0, end_ms=0)
+        profile.update(whole_ms=6, whole_wall_ms=6, whole_spread_ms=0, segment_overhead_ms=0)
+        write_json(self.folder / "profile.json", {key: profile[key] for key in profile if key not in ("speeds", "short")})
+        emulation = "--workers 1 --slowdown 1 --slowdown-profile profile.json --emulation-input".split()
+        self.nodes = [self.new_node(name, *emulation).start(has_input=True) for name in ("gateway", "server")]
+        write_json(self.folder / "site.yaml", {
+            "nodes": [{"name": node.name, "tier": tier, "address": node.address, "workers": 1}
+                      for node, tier in zip(self.nodes, ("edge", "cloud"), strict=True)],
+            "links": [{"from": "gateway", "to": "server", "bandwidth": "1Gbit/s", "rtt": "0.01ms"}]})
+
+    def serve(self, options: str) -> Server:
+        service = Server(self.folder, *f"net.onnx --cluster site.yaml --profile profile.json {options}".split())
+        self.addCleanup(service.close)
+        return service
+
+    def test_the_deadline_bounds_the_queue(self) -> None:
+        service = self.serve("--deadline 100ms --timeout 1h --workers 1")
+        for node in self.nodes:
+            node.send_line("load 100")
+        request = "/v2/models/net/infer", {"inputs": [{"name": "x0", "shape": [1], "datatype": "FP32", "data": [0]}]}
+
+        def refusal() -> bytes:
+            replies = [receive(connection) for connection in [service.send(*request), service.send(*request)]]
+            return b"".join(reply.body for reply in replies if reply.status == 503)
+
+        self.assertIn(b"would not finish in time", wait_for("no request is refused", refusal))
+
+    def test_a_rate_is_no_reason_to_alternate_between_nodes(self) -> None:
+        service = self.serve("--rate 1000 --switch-interval 100ms")
+        self.assertEqual(infer(service, {"x0": np.zeros(1, np.float32)}).status, 200)
+        routes = re.findall(r'route="([^"]*)"', service.ask("/metrics").body.decode())
+        self.assertEqual([route.count("|") for route in routes], [1], routes)
 
 
 if __name__ == "__main__":

@@ -385,6 +385,14 @@ class Local(ServeTest):
         wait_for("no request is refused", is_shed)
         self.assertEqual(receive(send(3, 0)).status, 200)
 
+    def test_a_full_queue_refuses_before_the_body_arrives(self):
+        server = self.started(Server(self.folder, "--models", "slow", "--workers", "1", "--queue", "0", "--timeout", "80s"))
+        running = server.send("/v2/models/loop/infer", {"inputs": [tensor("n", "INT64", [], data=[2**62])]})
+        self.addCleanup(running.close)
+        wait_for("the request does not start", lambda: server.metric("tideline_requests_in_flight"))
+        self.assertEqual(server.ask("/v2/models/loop/infer", b"", {"Content-Length": "20000000"}).status, 429)
+        self.assertEqual(server.metric('tideline_requests_total{model="loop",outcome="dropped"}'), 1)
+
     def test_api_key_and_https(self):
         key = "k" * 32
         (self.folder / "keys").touch(0o600)

@@ -132,7 +132,8 @@ Status serve_models(const ServeArguments& arguments, const serve::ServeOptions& 
                                    .error_reply = kserve::error_response,
                                    .security = security,
                                    // An event is published also if its client has gone.
-                                   .watches_clients = options.publisher == nullptr || options.publisher->sinks().empty()},
+                                   .watches_clients = options.publisher == nullptr || options.publisher->sinks().empty(),
+                                   .screen = [&service](const http::Request& head) { return service.screen(head); }},
                                   [&service](const http::Request& request) { return service.handle(request); }));
   TIDELINE_TRY(const std::string client, http::prepare_client(security, server->address(), "/v2/models"));
   TIDELINE_CHECK_OK(http::prepare_client(security, server->address(), "/metrics"));
@@ -217,7 +218,7 @@ void add_serve_command(CLI::App& app, Context& context) {
       ->check(CLI::Range(1, limits::kEngineThreadsMax));
   command
       ->add_option("--workers", arguments->workers,
-                   "Requests of one model that run at once (default: one per core; 8 with --cluster)")
+                   "Most requests of one model that run at once (default: one per core; 8 with --cluster)")
       ->check(CLI::Range(1, static_cast<int>(kServeConnectionsMax / 2)));
   command->add_option("--queue", arguments->queue, "Requests of one model that may wait; further ones get status 429")
       ->check(CLI::Range(0, static_cast<int>(kServeConnectionsMax / 2)))
@@ -235,6 +236,7 @@ void add_serve_command(CLI::App& app, Context& context) {
       "  tideline serve det.onnx --input photo.jpg --cluster cluster.yaml --cuts Conv_44\n"
       "  tideline serve det.onnx --input photo.jpg --cluster cluster.yaml --source gateway-2 --deadline 1s\n"
       "  tideline serve --models models --cluster cluster.yaml --listen 192.0.2.10:8000\n"
+      "Under overload, a request that could not meet --deadline or --timeout after its wait gets status 503.\n"
       "SIGTERM or Ctrl-C drains: accepted requests finish within --timeout, new connections are refused.");
   on_run(*command, context, [arguments, &context] { return run_serve(*arguments, context); });
 }

@@ -301,6 +301,15 @@ std::optional<Millis> Deployment::predicted() const {
   return state_->chosen.estimate.latency;
 }
 
+std::optional<Millis> Deployment::predicted_period() const {
+  if (!state_->chosen.is_predicted) return std::nullopt;
+  return Millis(state_->chosen.estimate.bill.period_ms());
+}
+
+void Deployment::note_lost_request() const {
+  if (const auto adaptive = state_->adaptive()) adaptive->note_loss();
+}
+
 std::vector<Deployment::Switch> Deployment::switches() const {
   std::vector<Switch> switches;
   const auto adaptive = state_->adaptive();

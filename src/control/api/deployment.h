@@ -155,7 +155,10 @@ class Deployment {
   std::string route() const;
   // The same for the plan that runs now, which `adapt` may have changed.
   std::string active_route() const;
-  std::optional<Millis> predicted() const;  // the latency of a request; nothing without profiles
+  std::optional<Millis> predicted() const;         // the latency of a request; nothing without profiles
+  std::optional<Millis> predicted_period() const;  // between two results of a saturated route; likewise
+  // The caller has given up a request for lack of capacity. With `adapt`, routes that it has left are then tried again at once.
+  void note_lost_request() const;
   // With DeploymentOptions::adapt: the latest changes of the plan, and the number of requests that were sent again.
   std::vector<Switch> switches() const;
   std::uint64_t retries() const;

@@ -104,17 +104,33 @@ http::Response InferenceService::handle(const http::Request& request) {
   }
 }
 
-http::Response InferenceService::handle_model(const kserve::Route& route, const http::Request& request) {
+std::shared_ptr<ServedModel> InferenceService::model_for(const kserve::Route& route) const {
   std::shared_ptr<ServedModel> model;
-  std::vector<std::string> versions;
   for (const auto& candidate : models()) {
     if (candidate->name() != route.model) continue;
-    versions.push_back(candidate->version());
     // The default is the highest version that is loaded.
     if (route.version.empty() ? !model || model->why_not_loaded() || !candidate->why_not_loaded()
-                              : route.version == versions.back())
+                              : route.version == candidate->version())
       model = candidate;
   }
+  return model;
+}
+
+http::Screening InferenceService::screen(const http::Request& head) const {
+  const std::optional<kserve::Route> route = kserve::parse_route(head.path);
+  const auto model = route && route->endpoint == kserve::Endpoint::kInfer ? model_for(*route) : nullptr;
+  if (!model) return {};
+  const auto count = [weak = std::weak_ptr(model)] {
+    if (const auto refused = weak.lock()) refused->count_refusal();
+  };
+  return {.target = model->name(), .refusal = model->screen(), .on_no_room = count};
+}
+
+http::Response InferenceService::handle_model(const kserve::Route& route, const http::Request& request) {
+  const std::shared_ptr<ServedModel> model = model_for(route);
+  std::vector<std::string> versions;
+  for (const auto& candidate : models())
+    if (candidate->name() == route.model) versions.push_back(candidate->version());
   // Triton's route for all models, unless one has that name.
   if (versions.empty() && route.model == "stats" && route.version.empty() && route.endpoint == kserve::Endpoint::kModelMetadata)
     return statistics("", "");

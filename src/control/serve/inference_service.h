@@ -34,6 +34,8 @@ class InferenceService {
   // about once a second, from one thread. The first call returns an error if every model fails and none waits for a node.
   // kCancelled.
   Status reconcile(const Repository& repository, const Control& control);
+  // As http::ServerSettings::screen. The versions of a model have one share.
+  http::Screening screen(const http::Request& head) const;
   http::Response handle(const http::Request& request);
 
   // The server's health probes, which reveal nothing and so need no credentials.
@@ -45,6 +47,8 @@ class InferenceService {
   // Adds it if it is new.
   std::shared_ptr<ServedModel> model_of(const RepositoryEntry& entry);
   void remove_others(const Models& wanted);
+  // The version that the route asks for; null: there is none.
+  std::shared_ptr<ServedModel> model_for(const kserve::Route& route) const;
   http::Response handle_model(const kserve::Route& route, const http::Request& request);
   http::Response readiness() const;
   http::Response repository_index(const http::Request& request) const;

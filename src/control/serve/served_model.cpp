@@ -35,6 +35,19 @@ bool is_past_deadline(const TaskSpec& task, SteadyTime arrived) {
   return limit_ms && std::chrono::steady_clock::now() - arrived > Millis(*limit_ms);
 }
 
+// A request is on time only within both.
+Millis time_limit_of(const TaskSpec& task) {
+  const std::optional<double> deadline_ms = task.choice.question.limits.of(Objective::kLatency);
+  return deadline_ms ? std::min(task.timeout, Millis(*deadline_ms)) : task.timeout;
+}
+
+RouteForecast::Outcome outcome_of(const Result<http::Response>& response) {
+  using enum RouteForecast::Outcome;
+  if (response) return kResult;
+  const ErrorCode code = response.error().code;
+  return code == ErrorCode::kDeadlineExceeded || code == ErrorCode::kCancelled ? kUnfinished : kUnmeasured;
+}
+
 bool has_media_type(const http::Request& request, std::string_view prefix) {
   return http::is_same_word(request.header("content-type").substr(0, prefix.size()), prefix);
 }
@@ -100,7 +113,7 @@ ServedModel::ServedModel(const RepositoryEntry& entry, const ServeOptions& optio
     : name_(entry.name),
       number_(entry.version),
       options_(options),
-      queue_(options.queue),
+      queue_(options.queue, time_limit_of(options.task)),
       slot_(fmt::format("model '{}' version {}", printable(name_), number_), account_version_folder(entry.model)),
       nodes_([&options](const CancelToken& stop) { return reach_all_nodes(options.task, options.access, stop); }) {}
 
@@ -198,6 +211,8 @@ Status ServedModel::reconcile(const RepositoryEntry& entry, const Control& contr
   });
   const auto running = slot_.get();
   if (!loaded) return running || (before && before->message == loaded.error().message) ? Status() : loaded;
+  if (const Deployment& planned = (*running)->configured(); planned.predicted())
+    queue_.expect(*planned.predicted(), *planned.predicted_period());
   const auto lacks_profile = [](const std::optional<Entrance>& entrance) {
     return entrance && entrance->deployment.lacks_node_profile();
   };
@@ -233,6 +248,28 @@ kserve::ModelDescription ServedModel::description() const {
           .metadata = client_metadata(entrance.deployment)};
 }
 
+http::Response ServedModel::shed(const Error& error) {
+  const bool is_late = error.code == ErrorCode::kDeadlineExceeded;
+  if (is_late) ++deadlines_missed_;
+  ++dropped_;
+  if (const auto loaded = slot_.get())
+    for (const std::optional<Entrance>* entrance : {&(*loaded)->tensors, &(*loaded)->images})
+      if (*entrance) (*entrance)->deployment.note_lost_request();
+  return kserve::error_response(is_late ? 503 : 429, error.message);
+}
+
+std::optional<http::Response> ServedModel::screen() {
+  const Status room = queue_.check_room();
+  if (room) return std::nullopt;
+  statistics_.add_request(false, Nanos(0));
+  return shed(room.error());
+}
+
+void ServedModel::count_refusal() {
+  statistics_.add_request(false, Nanos(0));
+  ++dropped_;
+}
+
 http::Response ServedModel::infer(const http::Request& request) {
   const SteadyTime arrived = std::chrono::steady_clock::now();
   http::Response response = respond(request, arrived);
@@ -252,28 +289,20 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   };
   if (const auto reason = why_not_loaded()) return refuse(failed_, 503, *reason);
   // Decoding comes after the queue, so that a refusal is cheap and only running requests hold tensors.
-  const auto slot = queue_.enter(arrived + std::chrono::duration_cast<Nanos>(options_.task.timeout));
-  if (!slot) {
-    const bool is_late = slot.error().code == ErrorCode::kDeadlineExceeded;
-    if (is_late) ++deadlines_missed_;
-    return refuse(dropped_, is_late ? 503 : 429, slot.error().message);
-  }
+  const auto slot = queue_.enter();
+  if (!slot) return shed(slot.error());
   const SteadyTime started = std::chrono::steady_clock::now();
-  const auto shed = [&] {
-    ++deadlines_missed_;
-    return refuse(dropped_, 503, "the model is overloaded: the request would not finish before its timeout");
-  };
   const auto abandon = [&] {
     if (is_past_deadline(options_.task, arrived)) ++deadlines_missed_;
     return refuse(dropped_, 503, "the client has closed its connection");
   };
   if (request.abandoned.cancelled()) return abandon();
-  if (is_too_late(options_.task.timeout - (started - arrived))) return shed();
   std::string_view body = request.body;
   Result<std::string> plain = std::string();
   if (const std::string_view encoding = request.header("content-encoding");
       !encoding.empty() && !http::is_same_word(encoding, "identity")) {
-    plain = kserve::decompress_body(encoding, body, options_.request_bytes_max);
+    plain = kserve::decompress_body(encoding, body, options_.request_bytes_max, request.take_room);
+    if (!plain && plain.error().reason == ErrorReason::kMemoryLimit) return refuse(dropped_, 503, plain.error().message);
     if (!plain) {
       const ErrorCode code = plain.error().code;
       return refuse(invalid_,
@@ -287,13 +316,14 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   const std::shared_ptr<Loaded> loaded = *slot_.get();
   Result<kserve::InferRequest> decoded = decode(*loaded, request, body);
   if (!decoded) return refuse(invalid_, 400, decoded.error().message);
-  if (decoded->timeout && is_too_late(*decoded->timeout - (started - arrived))) return shed();
+  // The queue does not know the request's own timeout.
+  if (decoded->timeout && *decoded->timeout - (started - arrived) < queue_.latency() && queue_.load().waiting > 0)
+    return shed({ErrorCode::kDeadlineExceeded, "the model is overloaded: the request would not finish before its timeout"});
   const SteadyTime decoded_at = std::chrono::steady_clock::now();
   Result<http::Response> response = run(*loaded, std::move(*decoded), arrived, request.abandoned);
+  (*slot)->outcome = outcome_of(response);
   if (!response && request.abandoned.cancelled()) return abandon();
   if (response) statistics_.add_phases(started - arrived, decoded_at - started, std::chrono::steady_clock::now() - decoded_at);
-  if (response || response.error().code == ErrorCode::kDeadlineExceeded)
-    note_run_time(std::chrono::steady_clock::now() - started, !response);
   if (response) return std::move(*response);
   const Error& error = response.error();
   const int status = http_status_of(error);
@@ -302,20 +332,6 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   failure_log_.log(LogLevel::kWarning,
                    fmt::format("a request for '{}' failed: {}", printable(name()), printable(error.message, 800)));
   return refuse(failed_, status, error.message);
-}
-
-// Under overload every request reaches the head of the queue just before its timeout, and none would finish. The last in the
-// queue always runs, which keeps the workers busy and the estimate fresh.
-bool ServedModel::is_too_late(Millis left) const {
-  constexpr double kRunTimeReserve = 2;
-  return left.count() < kRunTimeReserve * run_time_ms_ && queue_.load().waiting > 0;
-}
-
-void ServedModel::note_run_time(Millis time, bool has_timed_out) {
-  constexpr double kWeight = 0.25;
-  const double before = run_time_ms_;
-  // A run that was cancelled gives only a lower bound.
-  run_time_ms_ = has_timed_out || before <= 0 ? std::max(before, time.count()) : before + kWeight * (time.count() - before);
 }
 
 Result<kserve::InferRequest> ServedModel::decode(const Loaded& loaded, const http::Request& request, std::string_view body) {

@@ -56,6 +56,10 @@ class ServedModel {
   // Without `versions`. REQUIRES: it is loaded.
   kserve::ModelDescription description() const;
 
+  // Refuses a request that its queue has no room for, before the body is read. Does not block.
+  std::optional<http::Response> screen();
+  // The server had no room for a request.
+  void count_refusal();
   // Waits in the queue, and runs the request on this thread.
   http::Response infer(const http::Request& request);
   void add_metrics(metrics::Exposition& exposition);
@@ -88,9 +92,8 @@ class ServedModel {
   Result<Entrance> open_entrance(TaskSpec task, const std::string& model, const std::string& config, const std::string& sample,
                                  const Control& control) const;
   http::Response respond(const http::Request& request, SteadyTime arrived);
-  // Whether a request with this much time left should give its slot to the next one.
-  bool is_too_late(Millis left) const;
-  void note_run_time(Millis time, bool has_timed_out);
+  // For an error of the queue.
+  http::Response shed(const Error& error);
   static Result<kserve::InferRequest> decode(const Loaded& loaded, const http::Request& request, std::string_view body);
   Result<http::Response> run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived, const CancelToken& cancel);
 
@@ -105,7 +108,6 @@ class ServedModel {
   HealthMonitor nodes_;
 
   std::atomic<std::uint64_t> succeeded_ = 0, invalid_ = 0, dropped_ = 0, failed_ = 0, deadlines_missed_ = 0;
-  std::atomic<double> run_time_ms_ = 0;  // recent; concurrent updates may overwrite each other
   metrics::Histogram latencies_;
   metrics::RouteResults route_results_;
   kserve::Statistics statistics_;

@@ -1,7 +1,8 @@
 # HTTP for recorders, pages and scripts: the server, its authentication and HTTPS, forms, and DeepStack's interface.
 tideline_library(http
   SOURCES admission.cpp authenticator.cpp beast_server.cpp credential.cpp deepstack.cpp feed.cpp form.cpp generated_key.cpp
-          host_guard.cpp new_login.cpp password_checker.cpp protection.cpp server_certificate.cpp stream.cpp watched_files.cpp
+          host_guard.cpp new_login.cpp password_checker.cpp protection.cpp server_certificate.cpp shares.cpp stream.cpp
+          watched_files.cpp
   DEPENDS tideline_base tideline_platform tideline_results
   PRIVATE tideline_authority tideline_trust OpenSSL::SSL libcrypt beast fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Their headers take seconds to compile, which nobody should wait for who changes another file.

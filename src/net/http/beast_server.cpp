@@ -24,11 +24,13 @@
 #include <boost/beast/http.hpp>
 
 #include "core/base/guard.h"
+#include "core/platform/host.h"
 #include "core/platform/thread_pool.h"
 #include "net/http/admission.h"
 #include "net/http/form.h"
 #include "net/http/server.h"
 #include "net/http/server_certificate.h"
+#include "net/http/shares.h"
 #include "net/http/stream.h"
 
 namespace tideline::http {
@@ -56,17 +58,25 @@ constexpr std::uint64_t kUnauthenticatedBytesMax = 8 * kBytesBeforeKeyMax;
 // What is read at once; heads fit too.
 constexpr std::size_t kBufferBytesMax = 65'536;
 static_assert(limits::kHttpHeadBytesMax <= kBufferBytesMax);
+// Requests with a body leave this part of the connections to the others, such as health probes.
+constexpr std::size_t kSpareConnectionsPart = 16;
+// Bodies get this part of the process's memory, since a handler makes about two copies of one.
+constexpr std::uint64_t kBodiesMemoryPart = 4;
 
 // What all connections share.
 struct Shared {
   const ServerSettings settings;
   const Handler handler;
-  ThreadPool workers{settings.connections_max};
-  ThreadPool cancellations{1};
-  std::atomic<std::uint64_t> body_bytes = 0;  // of requests under way
+  const std::uint64_t bodies_bytes_max = std::min(limits::kHttpBodiesBytesMax, memory_share_bytes() / kBodiesMemoryPart);
+  const std::uint64_t body_bytes_max = std::min(settings.body_bytes_max, bodies_bytes_max);
+  Shares shares{
+      {.connections = settings.connections_max - settings.connections_max / kSpareConnectionsPart, .bytes = bodies_bytes_max}};
   std::atomic<std::uint64_t> unauthenticated_bytes = 0;
   LogLimit refusals = {};
   bool is_stopping = false;  // of the thread that moves bytes
+  // Last: their jobs hold sessions, which use the members above.
+  ThreadPool workers{settings.connections_max};
+  ThreadPool cancellations{1};
 };
 
 Response call(const Shared& shared, const Request& request) {
@@ -131,7 +141,7 @@ class Session : public std::enable_shared_from_this<Session> {
     is_head_ = false;
     parser_.emplace();
     parser_->header_limit(limits::kHttpHeadBytesMax);
-    parser_->body_limit(shared_.settings.body_bytes_max);
+    parser_->body_limit(shared_.body_bytes_max);
     stream_.expires_after(shared_.settings.idle);
     bhttp::async_read_header(stream_, buffer_, *parser_,
                              [self = shared_from_this()](Failure failure, std::size_t) { self->on_head(failure); });
@@ -188,9 +198,35 @@ class Session : public std::enable_shared_from_this<Session> {
   }
 
   void admit() {
-    waits_since_.reset();
     if (parser_->is_done()) return answer();
-    if (take_room(parser_->content_length().value_or(0))) begin_body();
+    if (screen()) begin_body();
+  }
+
+  // Gives a request with a body its room. False: it has been refused.
+  bool screen() {
+    Screening screening = shared_.settings.screen ? shared_.settings.screen(*request_) : Screening{.target = request_->path};
+    if (screening.refusal) {
+      turn_away(std::move(*screening.refusal));
+      return false;
+    }
+    on_no_room_ = std::move(screening.on_no_room);
+    room_.emplace(shared_.shares, std::move(screening.target));
+    if (!take_room(parser_->content_length().value_or(parser_->get().body().size()))) return false;
+    waits_since_.reset();
+    return true;
+  }
+
+  // A small body is skipped, so that an overloaded server need not accept a new connection for each refusal.
+  void turn_away(Response refusal) {
+    give_room_back();
+    const bool is_small = parser_->content_length().value_or(kBufferBytesMax + 1) <= kBufferBytesMax;
+    if (!is_small || !parser_->get()[bhttp::field::expect].empty()) return write(std::move(refusal), false);
+    if (parser_->is_done()) return write(std::move(refusal), parser_->get().keep_alive());
+    bhttp::async_read(stream_, buffer_, *parser_,
+                      [self = shared_from_this(), refusal = std::move(refusal)](Failure failure, std::size_t) {
+                        if (failure) return self->refuse(failure);
+                        self->write(refusal, self->parser_->get().keep_alive());
+                      });
   }
 
   void begin_body() {
@@ -221,8 +257,7 @@ class Session : public std::enable_shared_from_this<Session> {
     if (state == Admission::State::kRefused) return write(admission_->refusal(), false);
     give_room_back();
     if (state == Admission::State::kAdmitted) {
-      waits_since_.reset();
-      if (!take_room(parser_->content_length().value_or(body.size()))) return;
+      if (!screen()) return;
       return parser_->is_done() ? answer() : read_body();
     }
     unauthenticated_room_ = body.size();
@@ -233,10 +268,12 @@ class Session : public std::enable_shared_from_this<Session> {
 
   // Grows this request's part of the memory for bodies to `bytes`. False: the request has been refused.
   bool take_room(std::uint64_t bytes) {
-    if (bytes <= room_) return true;
-    const std::uint64_t more = bytes - std::exchange(room_, bytes);
-    if (shared_.body_bytes.fetch_add(more) + more <= limits::kHttpBodiesBytesMax) return true;
-    fail(503, "too many uploads in progress; try again");
+    const Shares::Verdict verdict = room_->grow_to(bytes);
+    if (verdict == Shares::Verdict::kGranted) return true;
+    if (on_no_room_) on_no_room_();
+    turn_away(verdict == Shares::Verdict::kBeyondShare
+                  ? shared_.settings.error_reply(429, "too many requests for this model or task are in progress; try again")
+                  : shared_.settings.error_reply(503, "too many uploads in progress; try again"));
     return false;
   }
 
@@ -244,12 +281,18 @@ class Session : public std::enable_shared_from_this<Session> {
   void fail(int status, std::string_view message) { write(shared_.settings.error_reply(status, message), false); }
 
   void answer() {
+    waits_since_.reset();
     auto message = parser_->release();
     keeps_alive_ = message.keep_alive();
     stream_.expires_never();
     auto request = std::move(request_);
     request->body = std::move(message.body());
     request->has_credential = admission_->has_credential();
+    // The handler's job keeps the session, and nothing else uses its room meanwhile.
+    if (room_)
+      request->take_room = [&room = *room_](std::uint64_t more) {
+        return room.grow_to(room.bytes() + more) == Shares::Verdict::kGranted;
+      };
     if (shared_.settings.watches_clients) request->abandoned = CancelToken();
     // Nothing is under way on the connection meanwhile, so the thread must be told to stay.
     auto stays = asio::make_work_guard(stream_.get_executor());
@@ -302,7 +345,7 @@ class Session : public std::enable_shared_from_this<Session> {
   // What the caller did wrong, if it is still there to hear it.
   void refuse(Failure failure) {
     if (failure == bhttp::error::body_limit)
-      return fail(413, fmt::format("a request may have at most {} bytes", shared_.settings.body_bytes_max));
+      return fail(413, fmt::format("a request may have at most {} bytes", shared_.body_bytes_max));
     if (failure == bhttp::error::header_limit || failure == bhttp::error::buffer_overflow)
       return fail(431, fmt::format("request headers may have at most {} bytes", limits::kHttpHeadBytesMax));
     if (failure == asio::error::operation_aborted && stream_.is_open() && parser_->got_some())
@@ -414,7 +457,8 @@ class Session : public std::enable_shared_from_this<Session> {
   }
 
   void give_room_back() {
-    shared_.body_bytes.fetch_sub(std::exchange(room_, 0));
+    room_.reset();
+    on_no_room_ = nullptr;
     shared_.unauthenticated_bytes.fetch_sub(std::exchange(unauthenticated_room_, 0));
   }
 
@@ -440,7 +484,8 @@ class Session : public std::enable_shared_from_this<Session> {
   std::optional<std::chrono::steady_clock::time_point> waits_since_;
   std::shared_ptr<Feed> feed_;      // behind the last answer
   std::vector<SharedText> pieces_;  // of it, on their way
-  std::uint64_t room_ = 0;
+  std::optional<Shares::Hold> room_;
+  std::function<void()> on_no_room_;
   std::uint64_t unauthenticated_room_ = 0;
   bool keeps_alive_ = false;
   bool is_head_ = false;

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -42,6 +43,8 @@ struct Request {
   bool has_credential = false;  // It was admitted for a key or login, and not for its peer or path.
   // Cancelled when the client has closed its connection, with ServerSettings::watches_clients.
   CancelToken abandoned = CancelToken::none();
+  // For the handler: counts so many more bytes as part of the body, such as its decompressed form. False: there is no room.
+  std::function<bool(std::uint64_t)> take_room = [](std::uint64_t) { return true; };
   // The first of that name, in whatever case; empty: there is none.
   std::string_view header(std::string_view name) const;
   std::size_t header_count(std::string_view name) const;
@@ -61,6 +64,13 @@ struct Response {
 
 using Handler = std::function<Response(const Request&)>;
 
+// What is decided from the head of a request that has a body.
+struct Screening {
+  std::string target;                     // Requests with the same one have one share of connections and memory (shares.h).
+  std::optional<Response> refusal = {};   // sent without waiting for the body
+  std::function<void()> on_no_room = {};  // called if the server refuses it for lack of those
+};
+
 // The message as a line of text.
 Response plain_error(int status, std::string_view message);
 
@@ -77,6 +87,8 @@ struct ServerSettings {
   Response (*error_reply)(int status, std::string_view message) = plain_error;
   Security security = {};
   bool watches_clients = false;
+  // Called for authenticated requests on the thread that moves all bytes, so it must not block. Empty: the target is the path.
+  std::function<Screening(const Request& head)> screen = {};
 };
 
 class Server {

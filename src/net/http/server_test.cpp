@@ -175,6 +175,45 @@ TEST(HttpServer, ChunkedUploadsCountWithTheBytesThatArrived) {
   EXPECT_THAT(callers[0]->hear("again\n"), StartsWith("HTTP/1.1 503"));
 }
 
+TEST(HttpServer, AFloodOfOneTargetLeavesRoomForOthers) {
+  // By the bytes, and by the 30 connections that requests with a body may have.
+  for (const auto& [bytes, granted] : {std::pair<std::uint64_t, int>{limits::kHttpBodiesBytesMax / 9, 6}, {1, 20}}) {
+    std::atomic<int> refused = 0;
+    const auto screen = [&](const Request& head) { return Screening{.target = head.path, .on_no_room = [&] { ++refused; }}; };
+    const auto server = serve({.listen = {}, .connections_max = 32, .screen = screen}, echo);
+    std::vector<std::unique_ptr<Caller>> callers;
+    const auto announce = [&, length = std::to_string(bytes)](const std::string& path) {
+      const Caller& caller = *callers.emplace_back(std::make_unique<Caller>(*server));
+      caller.send("POST " + path + " HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: " + length + "\r\n\r\n");
+      const std::string reply = caller.has_reply(kPatienceMs) ? caller.hear("\n") : "";
+      return reply.substr(0, std::string_view("HTTP/1.1 100").size());
+    };
+    for (int i = 0; i < granted; ++i) ASSERT_EQ(announce("/busy"), "HTTP/1.1 100");
+    EXPECT_EQ(announce("/busy"), "HTTP/1.1 429");
+    EXPECT_EQ(refused, 1);
+    EXPECT_EQ(announce("/idle"), "HTTP/1.1 100");
+    for (int i = 0; i < 32; ++i) announce("/other" + std::to_string(i));
+    EXPECT_EQ(announce("/last"), "HTTP/1.1 503");
+    const Caller probe(*server);
+    probe.send("GET / HTTP/1.1\r\n\r\n");
+    EXPECT_THAT(probe.hear("0."), StartsWith("HTTP/1.1 200"));
+  }
+}
+
+TEST(HttpServer, ARefusalFromTheHeadNeedsNoLargeBodyAndSkipsASmallOne) {
+  const auto screen = [](const Request& head) {
+    return Screening{.target = {}, .refusal = head.path == "/full" ? std::optional(plain_error(429, "full")) : std::nullopt};
+  };
+  const auto server = serve({.listen = {}, .screen = screen}, echo);
+  const Caller small(*server), large(*server);
+  small.send("POST /full HTTP/1.1\r\nContent-Length: 3\r\n\r\nabc");
+  EXPECT_THAT(small.hear("full\n"), StartsWith("HTTP/1.1 429"));
+  small.send("POST / HTTP/1.1\r\nContent-Length: 3\r\n\r\nabc");
+  EXPECT_THAT(small.hear("3."), StartsWith("HTTP/1.1 200"));
+  large.send("POST /full HTTP/1.1\r\nContent-Length: 20000000\r\n\r\n");
+  EXPECT_THAT(large.hear(), AllOf(StartsWith("HTTP/1.1 429"), testing::EndsWith("(closed)")));
+}
+
 TEST(HttpServer, SlowSendersAreClosed) {
   using std::chrono::milliseconds;
   const auto server = serve({.listen = {}, .idle = milliseconds(50), .transfer = milliseconds(50)}, echo);

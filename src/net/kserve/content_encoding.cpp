@@ -7,12 +7,14 @@
 #include <fmt/format.h>
 #include <zlib.h>
 
+#include "core/base/error_reason.h"
 #include "core/base/text.h"
 #include "net/http/form.h"
 
 namespace tideline::kserve {
 
-Result<std::string> decompress_body(std::string_view encoding, std::string_view body, Bytes bytes_max) {
+Result<std::string> decompress_body(std::string_view encoding, std::string_view body, Bytes bytes_max,
+                                    const std::function<bool(Bytes)>& take_room) {
   // Added to zlib's window bits, it selects the gzip container.
   constexpr int kGzipContainer = 16;
   const bool is_gzip = http::is_same_word(encoding, "gzip");
@@ -41,6 +43,8 @@ Result<std::string> decompress_body(std::string_view encoding, std::string_view 
                                                             stream.msg != nullptr ? stream.msg : "it ends early")};
     const std::size_t made = piece.size() - stream.avail_out;
     if (plain.size() + made > bytes_max) return too_large;
+    if (take_room && !take_room(made))
+      return Error{ErrorCode::kOverloaded, "no memory is left to decompress the request; try again", ErrorReason::kMemoryLimit};
     plain.append(piece.data(), made);
   }
   return plain;
