@@ -375,7 +375,7 @@ class LossBudget(BudgetSite):
         frames = itertools.cycle(sorted((self.folder / "frames").iterdir()))
         # No exact plan meets the deadline.
         serve = ("serve net.onnx --cluster site.yaml --listen 127.0.0.1:0 --max-loss 10% --deadline 400ms --switch-interval 600s "
-                 "--profile gateway=gateway.json --profile server=server.json")
+                 "--timeout 30s --profile gateway=gateway.json --profile server=server.json")
 
         def variant(image):
             address = self.wait_for_line(r"serving at \D*(127.0.0.1:\d+)")[1]

@@ -381,6 +381,12 @@ class Overload(Case):
 
         self.assertIn(b"would not finish in time", wait_for("no request is refused", refusal))
 
+    def test_the_deadline_is_the_default_timeout(self) -> None:
+        service = self.serve("--deadline 100ms")
+        for node in self.nodes:
+            node.send_line("load 100")
+        self.wait_for("no request times out", lambda: infer(service, {"x0": np.zeros(1, np.float32)}).status in (503, 504))
+
     def test_a_rate_is_no_reason_to_alternate_between_nodes(self) -> None:
         service = self.serve("--rate 1000 --switch-interval 100ms")
         self.assertEqual(infer(service, {"x0": np.zeros(1, np.float32)}).status, 200)

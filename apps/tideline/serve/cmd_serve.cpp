@@ -226,7 +226,8 @@ void add_serve_command(CLI::App& app, Context& context) {
   command->add_option("--request-bytes", arguments->request_bytes, "Maximum size of a request body, also after decompression")
       ->capture_default_str();
   add_task_options(*command, arguments->task);
-  command->get_option("--timeout")->description("Time limit of a request, including its wait in the queue (default: 30s)");
+  command->get_option("--timeout")
+      ->description("Time limit of a request, including its wait in the queue (default: --deadline, at most 30s)");
   add_trust_option(*command, context);
   add_log_level_option(*command);
   add_http_options(*command, arguments->http);

@@ -46,6 +46,16 @@ std::vector<Deployment::Placed> placement_of(const PlanAnswer& chosen) {
   return placed;
 }
 
+Millis busy_time_of(const InferResponse& response) {
+  // The stages lack the work of a second model, and of tiles.
+  if (response.stages.empty() || response.second || response.details.has_value()) return response.latency;
+  std::map<std::string_view, Millis> by_node;
+  Millis most{0};
+  for (const StageReport& stage : response.stages)
+    most = std::max({most, by_node[stage.node] += stage.decode + stage.compute + stage.encode, stage.receive + stage.back});
+  return most;
+}
+
 // The frames of one stream(), with a state of their own.
 class NamedSource final : public Source {
  public:
@@ -196,6 +206,7 @@ struct Deployment::State {
       log_sink_news();
     }
     std::optional<ModelResult> result = result_of(request, response);
+    const Millis busy = busy_time_of(response);
     std::vector<Transfer> transfers;
     for (std::size_t i = 0; i + 1 < response.stages.size(); ++i)
       if (const StageReport& stage = response.stages[i]; stage.bytes > 0 && stage.node != response.stages[i + 1].node)
@@ -210,7 +221,8 @@ struct Deployment::State {
             .variant = std::move(response.origin.variant),
             .is_shared = response.origin.is_shared,
             .result = std::move(result),
-            .route = std::move(response.route)};
+            .route = std::move(response.route),
+            .busy = busy};
   }
 };
 

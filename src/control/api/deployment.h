@@ -103,6 +103,7 @@ class Deployment {
     // Boxes, classes, text or named values, with their labels. Nothing: model.yaml makes none of them.
     std::optional<ModelResult> result = {};
     std::string route = {};  // that it took, if the deployment adapts: "split gateway 0-3 | server 4-30"
+    Millis busy{0};          // for which it has occupied its slowest node or link, without waiting; the latency where unknown
   };
   struct Switch {
     Millis at{0};  // since open()

@@ -18,14 +18,14 @@ Error too_late() { return {ErrorCode::kDeadlineExceeded, "the model is overloade
 
 }  // namespace
 
-RequestQueue::RequestQueue(Load limits, Millis time_limit)
-    : waiting_max_(limits.waiting), forecast_(limits.running, std::min(time_limit, kQueueTimeMax)) {}
+RequestQueue::RequestQueue(Load limits, Millis time_limit, bool nodes_shed)
+    : waiting_max_(limits.waiting), nodes_shed_(nodes_shed), forecast_(limits.running, std::min(time_limit, kQueueTimeMax)) {}
 
 RequestQueue::Slot::~Slot() {
   if (!run_) return;
   const MutexLock lock(queue_.mutex_);
   const Millis now = queue_now();
-  queue_.forecast_.end(now, *run_, outcome);
+  queue_.forecast_.end(now, *run_, outcome, busy);
   queue_.advance(now);
 }
 
@@ -35,9 +35,14 @@ void RequestQueue::expect(Millis latency, Millis period) {
   advance(queue_now());
 }
 
+// A shared server's queue divides its time better than a caller could, which sees only its own requests.
+bool RequestQueue::has_room(Millis now) const {
+  return now >= forecast_.opens_at(now) || (nodes_shed_ && waiting_.empty() && forecast_.is_demand_light(now));
+}
+
 Status RequestQueue::refusal(Millis now) {
   advance(now);
-  if (now >= forecast_.opens_at(now)) return {};
+  if (has_room(now)) return {};
   if (waiting_.size() >= waiting_max_)
     return Error{ErrorCode::kOverloaded, fmt::format("the model is overloaded: {} requests are running and {} are queued",
                                                      forecast_.running(), waiting_.size())};
@@ -46,16 +51,20 @@ Status RequestQueue::refusal(Millis now) {
 
 Status RequestQueue::check_room() {
   const MutexLock lock(mutex_);
-  return refusal(queue_now());
+  const Millis now = queue_now();
+  Status room = refusal(now);
+  if (!room) forecast_.note_arrival(now);
+  return room;
 }
 
 Result<std::unique_ptr<RequestQueue::Slot>> RequestQueue::enter() {
   auto slot = std::make_unique<Slot>(*this);
   MutexLock lock(mutex_);
   const Millis arrived = queue_now();
+  forecast_.note_arrival(arrived);
   TIDELINE_CHECK_OK(refusal(arrived));
   // Also a route that cannot be on time takes what it has room for. That shows when it has recovered.
-  if (arrived >= forecast_.opens_at(arrived)) {
+  if (has_room(arrived)) {
     slot->run_ = forecast_.begin(arrived);
     return slot;
   }

@@ -28,6 +28,7 @@ class RequestQueue {
     Slot& operator=(const Slot&) = delete;
 
     RouteForecast::Outcome outcome = RouteForecast::Outcome::kUnmeasured;
+    Millis busy{0};  // as in RouteForecast::end()
 
    private:
     friend class RequestQueue;
@@ -39,8 +40,9 @@ class RequestQueue {
     std::size_t waiting = 0;
   };
 
-  // `time_limit`: of a request, from enter() to its result.
-  RequestQueue(Load limits, Millis time_limit);
+  // `time_limit`: of a request, from enter() to its result. `nodes_shed`: it is also the timeout, so nodes give up late requests
+  // by themselves.
+  RequestQueue(Load limits, Millis time_limit, bool nodes_shed = false);
 
   // As RouteForecast::expect().
   void expect(Millis latency, Millis period);
@@ -59,12 +61,14 @@ class RequestQueue {
     Condition woken;
     bool is_late = false;
   };
+  bool has_room(Millis now) const TIDELINE_REQUIRES(mutex_);
   Status refusal(Millis now) TIDELINE_REQUIRES(mutex_);
   void refuse_after(Millis now, Millis wait) TIDELINE_REQUIRES(mutex_);
   // Refuses the waiters that are too late, and starts those that have room.
   void advance(Millis now) TIDELINE_REQUIRES(mutex_);
 
   const std::size_t waiting_max_;
+  const bool nodes_shed_;
   mutable Mutex mutex_;
   RouteForecast forecast_ TIDELINE_GUARDED_BY(mutex_);
   std::deque<Waiter*> waiting_ TIDELINE_GUARDED_BY(mutex_);  // the oldest first

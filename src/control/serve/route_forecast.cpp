@@ -1,7 +1,7 @@
 #include "control/serve/route_forecast.h"
 
 #include <algorithm>
-#include <cmath>
+#include <utility>
 #include <vector>
 
 namespace tideline::serve {
@@ -16,7 +16,9 @@ constexpr double kMarginErrors = 3;
 // Over the latency: a run that took longer has queued.
 constexpr double kQueuedRatio = 1.1;
 // The weights of one run.
-constexpr double kLatencyWeight = 0.5, kPeriodWeight = 0.25, kErrorWeight = 0.125;
+constexpr double kLatencyWeight = 0.5, kPeriodWeight = 0.25, kErrorWeight = 0.125, kBusyWeight = 0.5, kGapWeight = 0.25;
+// In time limits: a caller without a result for so long no longer knows its route's capacity.
+constexpr double kResultAge = 3;
 // Lets a route of k workers keep its width although its period is measured a little too long.
 constexpr double kWidthTolerance = 0.25;
 // A busy route drains to have its latency measured again if that is older than so many limits, and the mean error exceeds this
@@ -61,6 +63,14 @@ Millis RouteForecast::next_end(Millis now) const {
   return runs_.empty() ? now + latency_ : std::max(now + latency_, ends[position % width] + turn);
 }
 
+void RouteForecast::note_arrival(Millis now) {
+  arrival_gap_ += kGapWeight * (std::min(now - std::exchange(arrived_at_, now), limit_) - arrival_gap_);
+}
+
+bool RouteForecast::is_demand_light(Millis now) const {
+  return busy_ > Millis(0) && arrival_gap_ > busy_ && now - results_.front() < kResultAge * limit_ && runs_.size() < workers_;
+}
+
 Millis RouteForecast::opens_at(Millis now) const {
   if (runs_.size() >= workers_) return Millis::max();
   if (!runs_.empty() && runs_.begin()->second.ahead > 0 && is_latency_old(now) && error_ > kDrainSlack * slack())
@@ -83,7 +93,7 @@ void RouteForecast::learn_period(Millis now, const Run& run, bool has_queued) {
   if (has_queued || interval < period_) period_ += kPeriodWeight * (interval - period_);
 }
 
-void RouteForecast::end(Millis now, RunId id, Outcome outcome) {
+void RouteForecast::end(Millis now, RunId id, Outcome outcome, Millis busy) {
   const Run run = runs_.extract(id).mapped();
   const Millis took = now - run.began, overrun = now - run.expected_end;
   if (outcome == Outcome::kUnmeasured || (outcome == Outcome::kUnfinished && overrun <= Millis(0))) return;
@@ -111,6 +121,7 @@ void RouteForecast::end(Millis now, RunId id, Outcome outcome) {
   // No period exceeds the time of a whole run.
   period_ = std::min(period_, took);
   learn_period(now, run, has_queued);
+  busy_ = std::max(busy, busy_ + (kBusyWeight * (busy - busy_)));
   if (results_.size() == workers_) results_.pop_back();
   results_.push_front(now);
 }

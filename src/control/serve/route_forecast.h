@@ -29,6 +29,10 @@ class RouteForecast {
 
   // Starts again from a plan's prediction. `period`: between two results of a saturated route.
   void expect(Millis latency, Millis period);
+  // Counts a request towards the demand.
+  void note_arrival(Millis now);
+  // Whether the caller alone cannot fill the route, and has results. Any queue is then that of other callers.
+  bool is_demand_light(Millis now) const;
   // From when another request may start; ask again then. Millis::max(): only after one has ended.
   Millis opens_at(Millis now) const;
   // How long a request that starts now may have waited, and still be on time.
@@ -40,7 +44,8 @@ class RouteForecast {
   std::size_t running() const { return runs_.size(); }
 
   RunId begin(Millis now);
-  void end(Millis now, RunId id, Outcome outcome);
+  // `busy`: for which a result has occupied its slowest node or link; 0: unknown.
+  void end(Millis now, RunId id, Outcome outcome, Millis busy = {});
 
  private:
   // With what was known at its start.
@@ -62,6 +67,9 @@ class RouteForecast {
   Millis latency_{0};
   Millis measured_at_{0};  // the end of the latest run that started alone
   Millis period_{0};
+  Millis busy_{0};
+  Millis arrived_at_{0};
+  Millis arrival_gap_{0};
   std::size_t width_;           // the runs that the bottleneck takes at once
   Millis error_{0};             // by which recent runs have exceeded their forecasts
   std::map<RunId, Run> runs_;   // the oldest first

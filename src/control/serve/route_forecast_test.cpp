@@ -111,6 +111,23 @@ TEST(RouteForecast, ParallelWorkersTakeABurstAtOnce) {
   EXPECT_GE(route.share_under({.over_capacity = 0.5, .burst = 4}), 0.97);
 }
 
+TEST(RouteForecast, DemandIsLightWhileTheCallerAloneWouldLeaveItsRouteIdle) {
+  RouteForecast forecast(8, kTimeLimit);
+  Millis now{0};
+  const auto is_light = [&](double gap_ms, double busy_ms) {
+    for (int i = 0; i < 20; ++i) {
+      forecast.note_arrival(now += Millis(gap_ms));
+      forecast.end(now, forecast.begin(now - Millis(900)), RouteForecast::Outcome::kResult, Millis(busy_ms));
+    }
+    return forecast.is_demand_light(now);
+  };
+  EXPECT_FALSE(is_light(600, 0));
+  EXPECT_FALSE(is_light(600, 700));
+  EXPECT_FALSE(is_light(50, 70));
+  EXPECT_TRUE(is_light(600, 70));
+  EXPECT_FALSE(forecast.is_demand_light(now + (10 * kTimeLimit)));
+}
+
 TEST(RouteForecast, FollowsASlowdownAndTheRecovery) {
   for (const bool times_out : {false, true}) {
     LoadedRoute route({{100}, {200, 4}}, times_out);

@@ -41,6 +41,11 @@ Millis time_limit_of(const TaskSpec& task) {
   return deadline_ms ? std::min(task.timeout, Millis(*deadline_ms)) : task.timeout;
 }
 
+// Nodes give up only what would time out. A shared server would otherwise stay full of requests that are late already.
+Millis request_timeout_of(const TaskSpec& task) {
+  return std::ranges::count(task.given, "--timeout", &TaskOption::flag) > 0 ? task.timeout : time_limit_of(task);
+}
+
 RouteForecast::Outcome outcome_of(const Result<http::Response>& response) {
   using enum RouteForecast::Outcome;
   if (response) return kResult;
@@ -113,7 +118,8 @@ ServedModel::ServedModel(const RepositoryEntry& entry, const ServeOptions& optio
     : name_(entry.name),
       number_(entry.version),
       options_(options),
-      queue_(options.queue, time_limit_of(options.task)),
+      queue_(options.queue, time_limit_of(options.task),
+             !options.task.cluster.empty() && time_limit_of(options.task) == request_timeout_of(options.task)),
       slot_(fmt::format("model '{}' version {}", printable(name_), number_), account_version_folder(entry.model)),
       nodes_([&options](const CancelToken& stop) { return reach_all_nodes(options.task, options.access, stop); }) {}
 
@@ -320,7 +326,7 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   if (decoded->timeout && *decoded->timeout - (started - arrived) < queue_.latency() && queue_.load().waiting > 0)
     return shed({ErrorCode::kDeadlineExceeded, "the model is overloaded: the request would not finish before its timeout"});
   const SteadyTime decoded_at = std::chrono::steady_clock::now();
-  Result<http::Response> response = run(*loaded, std::move(*decoded), arrived, request.abandoned);
+  Result<http::Response> response = run(*loaded, std::move(*decoded), arrived, request.abandoned, **slot);
   (*slot)->outcome = outcome_of(response);
   if (!response && request.abandoned.cancelled()) return abandon();
   if (response) statistics_.add_phases(started - arrived, decoded_at - started, std::chrono::steady_clock::now() - decoded_at);
@@ -353,7 +359,7 @@ Result<kserve::InferRequest> ServedModel::decode(const Loaded& loaded, const htt
 }
 
 Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived,
-                                        const CancelToken& cancel) {
+                                        const CancelToken& cancel, RequestQueue::Slot& slot) {
   bool has_image = false;
   for (Tensor& input : request.inputs) {
     if (!loaded.images || input.spec.dtype != DType::kString || takes_strings(loaded.images->deployment, input.spec.name))
@@ -382,7 +388,7 @@ Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferReque
     inputs[*sound].spec.dtype = DType::kUint8;
     inputs[*sound].spec.shape = {static_cast<std::int64_t>(inputs[*sound].data.size())};
   }
-  const Millis timeout = std::min(options_.task.timeout, request.timeout.value_or(Millis::max()));
+  const Millis timeout = std::min(request_timeout_of(options_.task), request.timeout.value_or(Millis::max()));
   const Millis left = timeout - (std::chrono::steady_clock::now() - arrived);
   if (left.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "the request timed out before it could run"};
   Result<Deployment::Answer> answer = deployment.run(inputs, left, cancel);
@@ -394,6 +400,7 @@ Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferReque
   if (!answer && answer.error().code == ErrorCode::kDisconnected && std::chrono::steady_clock::now() - arrived >= timeout)
     ++deadlines_missed_;
   if (!answer) return answer.error();
+  slot.busy = answer->busy;
   route_results_.add(answer->route);
   if (!answer->transfers.empty()) {
     const MutexLock lock(mutex_);

@@ -95,7 +95,8 @@ class ServedModel {
   // For an error of the queue.
   http::Response shed(const Error& error);
   static Result<kserve::InferRequest> decode(const Loaded& loaded, const http::Request& request, std::string_view body);
-  Result<http::Response> run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived, const CancelToken& cancel);
+  Result<http::Response> run(const Loaded& loaded, kserve::InferRequest request, SteadyTime arrived, const CancelToken& cancel,
+                             RequestQueue::Slot& slot);
 
   const std::string name_;
   const std::uint64_t number_;
