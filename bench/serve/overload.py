@@ -2,7 +2,7 @@
 """`serve --cluster` with a time limit of 1 s under overload, and beside a server that recovers. Prints the results as Markdown.
 
 A gateway and a server are emulated: they sleep for the times of a stand-in model, so the host needs little processor time.
-Clients send at a steady rate, and do not wait for each other. It needs the Python of `tools/setup cases`, and four minutes.
+Clients send at a steady rate, and do not wait for each other. It needs the Python of `tools/setup cases`, and nine minutes.
 """
 import argparse
 import http.client
@@ -129,16 +129,15 @@ def main() -> None:
     add = parser.add_argument
     add("--routes", nargs="*", choices=ROUTES, default=list(ROUTES))
     add("--loads", nargs="+", type=float, default=[0.9, 1.3, 2.3, 10], help="over the capacity (default: %(default)s)")
-    add("--seconds", type=float, default=30, help="of each load (default: %(default)s)")
+    add("--seconds", type=float, default=20, help="of each load (default: %(default)s)")
     add("--slow-seconds", type=float, default=60, help="before the server recovers; 0: skip that (default: %(default)s)")
     options = parser.parse_args()
     if options.routes:
         print("Results on time, over the capacity or a lower demand:\n")
         print("| Route |", " | ".join(f"Load {load:g}" for load in options.loads), f"| goal {ON_TIME_GOAL} |")
         print("|---" * (len(options.loads) + 2) + "|")
-        with ThreadPoolExecutor() as pool:
-            for row in pool.map(lambda name: overload_row(ROUTES[name], options.loads, options.seconds), options.routes):
-                print(row, flush=True)
+        for name in options.routes:
+            print(overload_row(ROUTES[name], options.loads, options.seconds), flush=True)
     if options.slow_seconds > 0:
         print(f"\nAfter a slowdown of {options.slow_seconds:g} s, requests were lost for another "
               f"{recovery_s(options.slow_seconds):.1f} s (goal: {RECOVERY_GOAL_S} s).")
