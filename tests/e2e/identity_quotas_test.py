@@ -16,7 +16,7 @@ class IdentityQuotas(Case):
         too_large = {"--identity-connections": "9000", "--identity-store-bytes": "21GB", "--identity-results-bytes": "2GB"}
         for flag, value in too_large.items():
             with self.subTest(flag=flag):
-                node = f"node --listen 127.0.0.1:0 {flag} {value}"
+                node = f"node --listen 127.0.0.1:0 --results-bytes 1GB {flag} {value}"
                 self.assertIn(f"{flag} must be", self.tideline(node, exit_code=3).output)
                 self.assertIn(f"{flag} must be", self.tideline(f"{node} --trust edge", exit_code=3).output)
 

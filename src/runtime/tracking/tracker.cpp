@@ -37,6 +37,8 @@ constexpr std::int64_t kConfirmMs = 150;
 constexpr std::int64_t kUnconfirmedHoldMs = 400;
 // An object that vanishes where it has long stood is probably hidden. It is held for a part of that time, up to a limit.
 constexpr std::int64_t kRestPerHold = 4, kHoldMsMax = 30'000;
+// One whose score hovers around the detector's threshold is held this long for each time that it has returned, up to a limit.
+constexpr std::int64_t kFlickerHoldMs = 30'000, kFlickerHoldMsMax = 600'000;
 constexpr double kRestOverlap = 0.5;
 // Two boxes may show one object if so much of the smaller lies in the larger, and that is at most so many times as large.
 constexpr double kPartShare = 0.7, kPartRatioMax = 4;
@@ -121,6 +123,7 @@ void take_box(Track& track, Candidate& box, std::int64_t now_ms) {
   track.box = box.index;
   track.restart = BoxMotion(box.rect);
   track.was_missing = track.missing_since_ms.has_value();
+  if (track.misses > 0 && box.score < kClearScore) ++track.rest.flickers;
   track.missing_since_ms.reset();
   track.misses = 0;
   add_vote(track, box);
@@ -148,7 +151,7 @@ void match_pass(std::vector<Track>& tracks, std::vector<Candidate>& boxes, std::
     if (tracks[row].box) continue;
     const Rect expected = (tracks[row].*motion).estimate();
     for (std::size_t column = 0; column < boxes.size(); ++column) {
-      if (boxes[column].is_taken) continue;
+      if (boxes[column].is_taken || (tracks[row].has_faded && !rests_in(tracks[row], boxes[column]))) continue;
       if (const double value = gain(tracks[row], expected, boxes[column]); value > 0)
         pairs.push_back(
             {row, column, is_same_label(tracks[row].label(), *boxes[column].prediction) ? value : kOtherLabelFactor * value});
@@ -287,11 +290,16 @@ void match_at_edges(std::vector<Track>& tracks, std::vector<Candidate>& boxes, c
 }
 
 // Time counts from the first frame without the object, so a gap between frames ends no track.
-bool has_ended(const Track& track, std::int64_t now_ms) {
+bool is_overdue(const Track& track, std::int64_t now_ms) {
   if (!track.missing_since_ms) return false;
   const std::int64_t missing_ms = now_ms - *track.missing_since_ms;
   if (!track.is_confirmed) return missing_ms >= kUnconfirmedHoldMs;
   return missing_ms >= std::clamp((*track.missing_since_ms - track.rest.since_ms) / kRestPerHold, kHoldMs, kHoldMsMax);
+}
+
+bool has_ended(const Track& track, std::int64_t now_ms) {
+  return is_overdue(track, now_ms) &&
+         now_ms - track.missing_since_ms.value_or(now_ms) >= std::min(track.rest.flickers * kFlickerHoldMs, kFlickerHoldMsMax);
 }
 
 }  // namespace
@@ -305,6 +313,7 @@ void Tracker::update(const Frame& frame) {
     std::erase_if(tracks_, [&](const Track& track) { return track.misses >= 2 && has_ended(track, now); });
   for (Track& track : tracks_) {
     track.box.reset();
+    track.has_faded = track.rest.flickers > 0 && is_overdue(track, time_ms_);
     track.split_from = 0;
     if (track.departure && time_ms_ - track.departure->time_ms >= kHoldMs) track.departure.reset();
     if (track.missing_since_ms && now - *track.missing_since_ms > kPredictionMsMax) continue;

@@ -62,8 +62,10 @@ struct Track {
     Rect place;  // the mean of its boxes there
     std::int64_t since_ms;
     double boxes = 1;
+    std::int64_t flickers = 0;  // how often it was missed there, and returned with a doubtful box
   };
   Rest rest;
+  bool has_faded = false;  // it is held only for its flickers, and takes only doubtful boxes at its place
   // It has just left a place where it had rested. That may be wrong: the detector may have missed it while another came near.
   struct Departure {
     Rest from;

@@ -307,6 +307,20 @@ TEST_F(SceneTest, BoxesOfThePartsOfAParkedCarAreThatCar) {
   }
 }
 
+TEST_F(SceneTest, AnObjectThatHoversAroundTheThresholdHasOneVisitAndHidesNoVisitor) {
+  show({person_at(100, 0.55)}, 10);
+  for (const int missed : {5, 100, 200, 50, 400}) {
+    show({}, missed);
+    show({person_at(100, 0.52)});
+  }
+  show({}, 200);
+  EXPECT_THAT(visits(), ElementsAre("enter person drive"));
+  show({person_at(100)}, 5);
+  show({}, 700);
+  EXPECT_THAT(visits(),
+              ElementsAre("enter person drive", "enter person drive", "leave person drive lost", "leave person drive lost"));
+}
+
 TEST_F(SceneTest, ABoxThatReachesIntoAZoneInSingleFramesIsNoVisit) {
   zones = {{"drive", {{0, 0.62}, {1, 0.62}, {1, 1}, {0, 1}}}};
   for (const std::int64_t period : {200, 500, 1'000})
