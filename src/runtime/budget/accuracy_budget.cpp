@@ -75,6 +75,7 @@ AccuracyBudget::AccuracyBudget(Terms terms, const Settings& settings)
       congested_(std::max(quantiser_, settings.ceiling)),
       following_(std::max(0.0, start_of(settings.following, relative_budget(terms_, settings)))),
       drift_(terms_.parts, terms_.threshold, terms_.max_loss),
+      wavering_(terms_.threshold ? terms_.threshold->score : 0),
       byte_credit_(static_cast<double>(terms_.check_bytes)),
       chosen_credit_(terms_.steers_video ? kFirstChecks : 0) {}
 
@@ -160,6 +161,7 @@ std::optional<Check> AccuracyBudget::take_result(const Option& option, std::span
   bool shows_motion = false;
   if (has_dial) {
     std::vector<Box> boxes = boxes_in(outputs);
+    wavering_.remove_from(boxes);
     shows_motion = record.results > 1 && note_motion(boxes);
     reason = reason_to_check(option, boxes, shows_motion);
     last_boxes_ = std::move(boxes);
@@ -236,30 +238,24 @@ void AccuracyBudget::steer(const Check& check, double loss, const Record& record
   }
 }
 
-void AccuracyBudget::judge(const Check& check, std::span<const Tensor> reference, std::span<const Tensor> outputs) {
-  const Option& option = check.option;
-  // Following ends by its dial.
-  if (option.follows) return;
-  const bool is_evidence = check.reason != Check::Reason::kChosen;
-  if (!terms_.steers_video || !option.is_video()) {
-    if (is_evidence) drift_.compare(option.name(), reference, outputs);
-    return;
-  }
-  std::vector<Box> wanted = boxes_in(reference), found = boxes_in(outputs);
-  wavering_.remove_from(wanted, found, terms_.threshold->score);
-  // Video fails only once it cannot become finer.
-  if (is_evidence && (!is_steered(option) || is_near_finest()))
-    drift_.compare(option.name(), with_boxes(reference, wanted), with_boxes(outputs, found));
-}
-
 std::optional<SceneAgreement> AccuracyBudget::take_check(Millis now, const Check& check, std::span<const Tensor> reference,
                                                          std::span<const Tensor> outputs) {
   is_checking_ = false;
+  if (!terms_.threshold) return judge(now, check, reference, outputs);
+  std::vector<Box> wanted = boxes_in(reference), found = boxes_in(outputs);
+  wavering_.remove_from(wanted, found);
+  return judge(now, check, with_boxes(reference, wanted), with_boxes(outputs, found));
+}
+
+std::optional<SceneAgreement> AccuracyBudget::judge(Millis now, const Check& check, std::span<const Tensor> reference,
+                                                    std::span<const Tensor> outputs) {
   const Option& option = check.option;
   const auto record = records_.find(option.with_following(false));
   if (record == records_.end()) return std::nullopt;
   if (check.reason == Check::Reason::kRandom) record->second.agreement.add(reference, outputs);
-  judge(check, reference, outputs);
+  // Following ends by its dial, and video fails only once it cannot become finer.
+  if (check.reason != Check::Reason::kChosen && !option.follows && (!is_steered(option) || is_near_finest()))
+    drift_.compare(option.name(), reference, outputs);
   std::optional<double> loss = terms_.threshold ? loss_of(reference.front(), outputs.front()) : std::nullopt;
   // Without a margin, a result that was chosen for a doubtful score would count its flicker far too often.
   if (loss && terms_.threshold->margin == 0 && check.reason != Check::Reason::kRandom &&

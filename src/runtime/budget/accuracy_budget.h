@@ -96,7 +96,9 @@ class AccuracyBudget {
   // From 0 to 1. Nothing: neither result has a box.
   std::optional<double> loss_of(const Tensor& reference, const Tensor& result) const;
   bool can_check() const { return !is_checking_ && byte_credit_ >= static_cast<double>(terms_.check_bytes); }
-  void judge(const Check& check, std::span<const Tensor> reference, std::span<const Tensor> outputs);
+  // As take_check(), for results without wavering objects.
+  std::optional<SceneAgreement> judge(Millis now, const Check& check, std::span<const Tensor> reference,
+                                      std::span<const Tensor> outputs);
   void steer(const Check& check, double loss, const Record& record);
 
   Terms terms_;

@@ -1,6 +1,7 @@
 // AccuracyBudget against a simulated camera, whose checks take ten frames.
 #include "runtime/budget/accuracy_budget.h"
 
+#include <cmath>
 #include <utility>
 
 #include <gtest/gtest.h>
@@ -143,21 +144,37 @@ std::vector<Tensor> outputs_of(const std::vector<Box>& boxes) {
   return outputs;
 }
 
-TEST(AccuracyBudget, ARestingObjectAtTheThresholdWithdrawsNothingUnlikeACertainOne) {
+// The original model gives a resting object scores from `least` to `most`, and the video never shows it. Both find a visitor.
+AccuracyBudget after_missing_a_resting_object(const Option& video, double margin, float least, float most) {
+  Terms terms = detector_terms();
+  terms.threshold->margin = margin;
+  AccuracyBudget budget(terms, default_settings());
+  for (int frame = 0; frame < 5000; ++frame) {
+    const std::vector<Box> found{{4, 0, 5, frame % 2 == 0 ? 1.0F : 1.3F, 0.9F, 0}};
+    std::vector<Box> wanted = found;
+    const float score = std::lerp(least, most, static_cast<float>(frame % 7) / 6);
+    if (score >= 0.5 - margin) wanted.push_back({0, 0, 1, 1, score, 1});
+    if (const auto check = budget.take_result(video, outputs_of(found)))
+      budget.take_check({}, *check, outputs_of(wanted), outputs_of(found));
+  }
+  return budget;
+}
+
+TEST(AccuracyBudget, AnObjectThatWaversForTheOriginalModelCostsNeitherBytesNorVideo) {
+  const Option video{.codec = "h264:qp24"};
+  for (const double margin : {0.0, 0.1}) {
+    const AccuracyBudget budget = after_missing_a_resting_object(video, margin, 0.42F, 0.58F);
+    ASSERT_TRUE(budget.allows(video)) << margin;
+    EXPECT_EQ(budget.quantiser(), 28) << margin;
+    EXPECT_EQ(budget.records().at(video).agreement.overall(), 1) << margin;
+  }
+}
+
+TEST(AccuracyBudget, VideoIsWithdrawnIfItLosesARestingObjectThatIsSteadyOrOftenClear) {
+  const Option video{.codec = "h264:qp24"};
   for (const double margin : {0.0, 0.1})
-    for (const float least : {0.5F, 0.8F}) {
-      Terms terms = detector_terms();
-      terms.threshold->margin = margin;
-      AccuracyBudget budget(terms, default_settings());
-      const Option video{.codec = "h264:qp24"};
-      for (int frame = 0; frame < 20000; ++frame)
-        if (const auto check = budget.take_result(video, outputs_of({})))
-          budget.take_check({}, *check, outputs_of({{0, 0, 1, 1, least + 0.03F * static_cast<float>(frame % 7), 0}}),
-                            outputs_of({}));
-      EXPECT_EQ(budget.allows(video), least == 0.5F) << margin;
-      // The report hides nothing.
-      EXPECT_TRUE(!budget.allows(video) || budget.records().at(video).agreement.overall() < 0.9);
-    }
+    for (const auto& [least, most] : {std::pair{0.56F, 0.59F}, {0.45F, 0.74F}, {0.8F, 0.9F}})
+      EXPECT_FALSE(after_missing_a_resting_object(video, margin, least, most).allows(video)) << margin << " " << least;
 }
 
 TEST(AccuracyBudget, ABusySceneReachesCoarseVideoSoonAndLeavesItWhenScoresFall) {
