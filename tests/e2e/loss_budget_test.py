@@ -657,7 +657,7 @@ class DetectorBudget(BudgetSite):
 
             def is_following():
                 door = self.door()
-                self.assertNotRegex(" ".join(door["notes"]), "exact|no lossy option|h264")
+                self.assertNotRegex(" ".join(door["notes"]), "original model|no lossy option|h264")
                 return any(each["followed"] > 0 for each in door["agreement"])
 
             wait_for(self.log, is_following)

@@ -87,6 +87,12 @@ class ScaledFrames(Case):
         self.check_boxes()
         self.assertIn("expected one of vaapi", self.tideline(*run, "--hwaccel", "gpu", exit_code=3).stderr)
 
+    def test_a_plan_does_not_call_scaled_jpegs_exact(self):
+        plan = f"plan m.onnx --config letterbox.yaml --input {self.camera} --bandwidth 1Gbit/s --profile-time 0.1"
+        table = self.tideline(plan).stdout
+        self.assertRegex(table, r"everything on gateway .* exact")
+        self.assertRegex(table, r"everything on server .* \? \(JPEG\)")
+
     def test_a_link_carries_the_cameras_own_video_if_that_is_smaller(self):
         # Its texture makes each JPEG large, and costs video only once in each group of pictures.
         scene = Image.fromarray(numpy.random.default_rng(1).integers(0, 255, (36, 64), numpy.uint8)).resize(SIZE).convert("RGB")

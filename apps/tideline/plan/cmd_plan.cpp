@@ -122,8 +122,8 @@ void note_subnormal_weights(const std::string& file, PlanAnswer& answer) {
     if (auto warning = subnormal_warning(*model)) answer.inputs.notes.push_back(std::move(*warning));
 }
 
-// Also writes --plan-out.
-Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoice& choice) {
+// Also writes --plan-out, and sets `is_video` if the input is a camera or a video file.
+Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoice& choice, bool& is_video) {
   const bool is_front = !choice.question.pareto.empty();
   if (is_front && (choice.with_pairs || !options.plan_out.empty()))
     CLI::refuse("--pareto",
@@ -157,9 +157,10 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
       is_live_input(input) && !series::names_readings(input) && !reads_sound(input, arguments.model.config)) {
     TIDELINE_TRY(live, LiveInput::open({.address = input}, StepBar(context).control()));
     arguments.model.input = live->first();
+    is_video = true;
     if (!camera::is_video_file(input))
       caller_of(context).note(
-          "exact plans assume the size of the first frame; if that is dark or empty, give a typical image as --input");
+          "plans without a codec assume the size of the first frame; if that is dark or empty, give a typical image as --input");
   }
   std::optional<FoundConfig> found;
   std::optional<GroupInPlan> group;
@@ -217,14 +218,16 @@ Status plan(Context& context, const CLI::App& command, const Options& options) {
     CLI::refuse("--result-to", "needs a MODEL: a table has its result_bytes, which may be 0");
   if (is_table && choice.tiles != "auto" && choice.tiles != "off") CLI::refuse("--tiles", "needs a MODEL: a table has no image");
   if (is_table && !options.plan_out.empty()) CLI::refuse("--plan-out", "needs a MODEL: a table has no plan file");
-  TIDELINE_TRY(const PlanAnswer answer, is_table ? plan_table(context, options, choice) : plan_model(context, options, choice));
+  bool is_video = false;
+  TIDELINE_TRY(const PlanAnswer answer,
+               is_table ? plan_table(context, options, choice) : plan_model(context, options, choice, is_video));
   if (!answer.why_not.empty()) return print_why_not(context, answer);
   if (!answer.front.empty()) {
     TIDELINE_CHECK_OK(print_front(context, options.question, answer));
   } else {
     TIDELINE_CHECK_OK(write_plan_files(context, options.question, answer));
     if (!is_table && (is_prose(context) || options.shows_overview()))
-      TIDELINE_CHECK_OK(print_overview(context, answer, choice));
+      TIDELINE_CHECK_OK(print_overview(context, answer, choice, is_video && options.video.empty()));
     else
       print_plan(context, answer);
   }

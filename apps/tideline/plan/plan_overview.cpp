@@ -32,6 +32,7 @@ struct OverviewRow {
   std::string lossy_option = {};  // its option_name()
   Plan plan = {};
   bool is_tie = false;
+  bool is_recoded = false;  // Its frames become JPEG files, whose effect nothing has measured.
 };
 
 bool is_exact_plan(const Plan& plan) { return plan.variant.empty() && !plan.exit && lossy_codecs(plan).empty(); }
@@ -129,6 +130,14 @@ Result<std::vector<OverviewRow>> rows_for_people(const PlanAnswer& answer, bool 
   return rows;
 }
 
+void mark_recoded_video(std::vector<OverviewRow>& rows) {
+  for (OverviewRow& row : rows)
+    if (row.is_exact && (row.plan.tiling || row.plan.segments.front().at > 0)) {
+      row.is_exact = false;
+      row.is_recoded = true;
+    }
+}
+
 void print_overview_verdict(const PlanAnswer& answer, const std::vector<OverviewRow>& rows, bool is_manual) {
   print_headline(is_manual ? "Plan" : "Best", rows.front().name, rows.front().values);
   fmt::print("{}\n", verdict_of(answer));
@@ -179,11 +188,12 @@ void print_rejected(const LossyOptions& lossy) {
 
 // Only --max-loss measures it for a plan that is not exact.
 std::optional<double> agreement_of(const PlanAnswer& answer, const OverviewRow& row, const LossyOptions* lossy) {
-  if (!row.is_exact && lossy == nullptr) return std::nullopt;
+  if (row.is_recoded || (!row.is_exact && lossy == nullptr)) return std::nullopt;
   return 1 - (answer.profile().accuracy - row.values.accuracy);
 }
 
 report::Table::Cell agreement_cell(const PlanAnswer& answer, const OverviewRow& row, const LossyOptions* lossy) {
+  if (row.is_recoded) return {"? (JPEG)", std::string()};
   const std::optional<double> agreement = agreement_of(answer, row, lossy), strict = strict_agreement(row, lossy);
   if (!agreement) {
     const bool has_error =
@@ -291,17 +301,19 @@ void add_two_machine_options(CLI::App& command, TwoMachines& machines) {
   add("--rtt", "DURATION", machines.rtt, parse_latency, "With --bandwidth: the link's round-trip time (default: 20ms)");
 }
 
-Status print_overview(const Context& context, const PlanAnswer& answer, const PlanChoice& choice) {
+Status print_overview(const Context& context, const PlanAnswer& answer, const PlanChoice& choice, bool recodes_video) {
   const LossyOptions* const lossy = choice.lossy.get();
   if (!is_prose(context)) {
-    TIDELINE_TRY(const std::vector<OverviewRow> rows, overview_rows(answer, lossy != nullptr, false, context.interrupted));
+    TIDELINE_TRY(std::vector<OverviewRow> rows, overview_rows(answer, lossy != nullptr, false, context.interrupted));
+    if (recodes_video) mark_recoded_video(rows);
     if (is_csv(context))
       print_table(context, overview_table(answer, rows, lossy, {}));
     else
       fmt::print("{}\n", overview_json(answer, rows, lossy).dump(2));
     return {};
   }
-  TIDELINE_TRY(const std::vector<OverviewRow> rows, rows_for_people(answer, lossy != nullptr, context.interrupted));
+  TIDELINE_TRY(std::vector<OverviewRow> rows, rows_for_people(answer, lossy != nullptr, context.interrupted));
+  if (recodes_video) mark_recoded_video(rows);
   const bool has_tiles = choice.tiles != "auto" && choice.tiles != "off";
   print_overview_verdict(answer, rows, choice.is_fixed() || has_tiles || !choice.codecs.empty());
   std::vector<Objective> more = shown_quantities(answer);

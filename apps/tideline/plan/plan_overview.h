@@ -20,6 +20,7 @@ struct TwoMachines {
 // --bandwidth, --slowdown and --rtt.
 void add_two_machine_options(CLI::App& command, TwoMachines& machines);
 
-Status print_overview(const Context& context, const PlanAnswer& answer, const PlanChoice& choice);
+// `recodes_video`: the input is video, whose frames leave the source as JPEG files.
+Status print_overview(const Context& context, const PlanAnswer& answer, const PlanChoice& choice, bool recodes_video);
 
 }  // namespace tideline::app

@@ -66,7 +66,7 @@ void add_budget(const FleetParts& parts, const ManagedTask& task, TaskView& view
     else if (const bool follows = check->may_follow(option); follows || !option.empty())
       clauses.push_back(fmt::format("the agreement of {} is not yet measured", follows ? following_name(option) : option));
     else
-      clauses.emplace_back(options.size() == 1 ? "results are exact" : "some results are exact");
+      clauses.emplace_back(options.size() == 1 ? "the original model runs" : "the original model gives some results");
   }
   for (const std::string& option : check->withdrawn()) clauses.push_back(option + " is withdrawn");
   if (std::string progress = keeper.progress_of(lossy.folder); !progress.empty())
