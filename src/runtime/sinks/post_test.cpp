@@ -12,6 +12,7 @@
 
 #include "runtime/sinks/delivery_fixture.h"
 #include "runtime/sinks/destination.h"
+#include "runtime/sinks/post_content.h"
 #include "runtime/sinks/sink.h"
 
 namespace tideline::answers {
