@@ -79,7 +79,7 @@ class StoredPhone(unittest.TestCase):
         site = self.enterContext(Home(self.enterContext(release_test.private_copy(SAMPLE)), SITE_TIME + 7200, HOST))
         site.start_site("watch", "--site", "home")
         wait_for_tasks(site)
-        for pattern in "/news rings .*since", "/news low .*normal again", r"/reminders rings .*is now 91\.5 ":
+        for pattern in "/news rings .*since", "/news low .*normal again", r"/reminders low .*is now 91\.5 ":
             site.wait_for(pattern, lambda wanted=pattern + ".*as of 2023": re.search(wanted, "\n".join(phone.messages)))
 
         password = re.search(rb"Password: (\S+)", (SAMPLE / "home/secrets/phone-login").read_bytes())[1]
