@@ -23,12 +23,13 @@ from reader import PROGRAMS, Reader, code_blocks
 FIRST_MODEL = "docs/start/first-model.md"
 FIRST_CAMERA = "docs/start/first-camera.md"
 ALERTS = "docs/guides/alerts.md"
-RECORDERS = "docs/guides/recorders.md"
+SERVING = "docs/guides/serving.md"
 SITES = "docs/guides/sites.md"
 FLEETS = "docs/guides/fleets.md"
-SHARE_A_SERVER = "docs/start/share-a-server.md"
 NEED_TRAINING = {"docs/guides/training.md", "docs/guides/privacy.md"}
-TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, ALERTS, RECORDERS, SHARE_A_SERVER}
+TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, ALERTS}
+# The other sections of such a page have their own tests.
+OPENING_SECTIONS = {SERVING: "Post an image"}
 REAL_FILES = ("YOLOX_NANO", "ROOM_SCENE", "SITE_SCENE")
 is_recording = False
 
@@ -134,10 +135,10 @@ class Guides(unittest.TestCase):
     def recorders(self):
         def after(command):
             if command.text.startswith("curl "):
-                (url,) = re.findall(r"api_url: (\S+)", "".join(body for _, body in code_blocks(RECORDERS)))
+                (url,) = re.findall(r"api_url: (\S+)", "".join(body for _, body in code_blocks(SERVING)))
                 self.reader.run(f"curl --fail -F image=@photo.jpg -F api_key= '{url.replace('192.0.2.10', '127.0.0.1')}'")
 
-        self.reader.follow(RECORDERS, after)
+        self.reader.follow(SERVING, after, section="Recorders")
         for command in (self.command("^curl .*detection$"), self.command("^curl .*api_key")):
             response = json.loads(command.stdout.read_text())
             self.assert_person(response["predictions"], ("x_min", "y_min", "x_max", "y_max"))
@@ -163,7 +164,7 @@ class SharedServer(unittest.TestCase):
         reader = self.enterContext(new_reader(OneMachineReader))
         reader.enter_checkout()
         reader.install()
-        reader.follow(SHARE_A_SERVER)
+        reader.follow(SERVING, section="Share a server")
         for number in 1, 2, 3:
             self.assertIn(f"may take 'split g{number} 0-", (reader.folder / f"g{number}.log").read_text())
         counts = [line.split(": ")[1] for command in reader.commands if "app.py" in command.text for line in command.lines()]
@@ -186,7 +187,7 @@ class Openings(unittest.TestCase):
                     words = " ".join(commands).split()
                     for name in {re.sub(r".*=|^(idx|npy):", "", word) for word in words} & reader_files.WRITERS.keys() - {"photo.jpg"}:
                         reader.bring(name)
-                    reader.follow(page, only_recorded=True)
+                    reader.follow(page, only_recorded=True, section=OPENING_SECTIONS.get(page))
 
     def test_blocks_wait_for_their_background_commands(self):
         """A pasted block runs without a pause. It must wait visibly, or end where the text tells the reader to wait."""
