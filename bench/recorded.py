@@ -95,6 +95,6 @@ BENCHMARKS = {
     "scale": Benchmark(["bench/fleet/scale"], "One run, with all nodes on the same machine."),
     "month": Benchmark(['"$PYTHON" bench/month/quiet_site "$YOLOX_NANO" "$ROOM_SCENE" '
                         '--visits 4-20,20-46,48-70,72-88,90-120,122-137'], "One run, with two visits for each camera.",
-                       needs_idle=False, page="docs/reference/monthly-budget.md"),
+                       needs_idle=False, page="bench/README.md"),
     "predicted": Benchmark(['"$BIN/split_bench" plans']),
 }

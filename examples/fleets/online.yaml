@@ -1,4 +1,4 @@
-# A site whose tasks arrive one by one, admitted by the threshold rule of Li, Ota and Dong (docs/reference/fleet.md#online-policies).
+# A site whose tasks arrive one by one, admitted by the threshold rule of Li, Ota and Dong (docs/guides/fleets.md#online-policies).
 #   examples/run online [POLICY]
 version: 1
 cluster: gateways-cluster.yaml

@@ -1,4 +1,4 @@
-# The gateway has the processor and the bandwidth for all four cameras, but not the power (docs/guides/power-budget.md).
+# The gateway has the processor and the bandwidth for all four cameras, but not the power (docs/guides/fleets.md).
 #   tideline fleet plan solar.yaml
 # To run it: examples/run solar
 version: 1

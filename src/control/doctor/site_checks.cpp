@@ -184,7 +184,7 @@ void check_monthly_use(const nlohmann::json& month, Report& report) {
   const std::string link = text_at(month, "link");
   if (const std::string error = text_at(month, "error"); !error.empty())
     report.findings.push_back(
-        {Severity::kWarning, Check::kLink, link, "its monthly budget: " + error, "see docs/reference/monthly-budget.md"});
+        {Severity::kWarning, Check::kLink, link, "its monthly budget: " + error, "see docs/guides/fleets.md"});
   if (text_at(month, "state") == "spent")
     report.findings.push_back({Severity::kWarning, Check::kLink, link, "its monthly budget is spent, so frames stay local",
                                "wait for the next month, or raise `monthly` in the cluster file and reload"});
