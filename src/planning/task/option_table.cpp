@@ -256,7 +256,7 @@ Rows goal_rows() {
        }, kMinAccuracy, kCluster},
       {"--max-loss", kSingle | kAtPlan | kAtWatch | kTask, kWord, "PERCENT",
        "Agreement with the original model that a plan may lose, such as 3%. Uses video, JPEG, int8, a bottleneck and "
-       "following by optical flow, as far as they stay within it on the source's frames (docs/guides/max-loss.md)",
+       "following by optical flow, as far as they stay within it on the source's frames (docs/guides/less-work.md)",
        read_max_loss, kMaxLoss},
       {"--following", kAtRun | kAtLibrary | kAtPlan | kAtWatch | kTask, kWord, "MODE:{on,off}",
        "With an accuracy budget: whether a detector's boxes may be moved by optical flow between runs of the model (default: on)",

@@ -87,7 +87,7 @@ spec:
               max_loss:
                 description: Agreement with the original model that a plan may lose, such as 3%. Uses
                   video, JPEG, int8, a bottleneck and following by optical flow, as far as they stay within
-                  it on the source's frames (docs/guides/max-loss.md)
+                  it on the source's frames (docs/guides/less-work.md)
                 x-kubernetes-preserve-unknown-fields: true
               dealer:
                 description: 'With `private`: the node that deals the randomness (default: dealer)'
