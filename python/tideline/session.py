@@ -98,7 +98,7 @@ class InferenceSession:
     """A model that is ready for requests. Thread-safe; a forked process must create its own.
 
     The positional arguments are onnxruntime's. Without `cluster` the model runs in this process. The other keywords are the
-    options of docs/reference/feature-support.md, such as cuts="Conv_44", adapt=True or then="plates.onnx". `sample` is the
+    options of docs/reference/commands.md, such as cuts="Conv_44", adapt=True or then="plates.onnx". `sample` is the
     --input of `tideline run`, and plain times are seconds.
     """
 

@@ -35,10 +35,14 @@ class Help(Case):
         return subprocess.run(["bash"], input=script, capture_output=True, text=True, timeout=120, check=True).stdout.split()
 
     def test_the_command_reference_is_current(self):
-        page = (ROOT / "docs/reference/commands.md").read_text(encoding="utf-8")
-        self.assertTrue(page == self.tideline("manual --markdown").stdout,
-                        "docs/reference/commands.md is stale; rewrite it with\n"
-                        "  build/release/bin/tideline manual --markdown > docs/reference/commands.md")
+        """Other tests generate the page's last section."""
+        path = ROOT / "docs/reference/commands.md"
+        page = path.read_text(encoding="utf-8")
+        wanted = self.tideline("manual --markdown").stdout + page[page.index("\n## Feature support\n"):]
+        if "TIDELINE_UPDATE" in os.environ:
+            path.write_text(wanted, encoding="utf-8")
+        else:
+            self.assertTrue(page == wanted, "docs/reference/commands.md is stale; run tests/e2e/help_test.py with TIDELINE_UPDATE=1")
 
     def test_every_command_is_in_a_group(self):
         sections = re.split(r"^([A-Z][a-z ]+):\n", self.tideline("--help-all").stdout, flags=re.M)[3:]

@@ -20,7 +20,7 @@ from entry_points import RUNNERS, batches
 from harness import BINARY, ROOT, Failure
 from testbed import Testbed
 
-PAGE = "docs/reference/feature-support.md"
+PAGE = "docs/reference/commands.md"
 
 
 def run_entry_point(testbed, cells):

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Every option at every entry point: it has its effect on real nodes, or is refused with the reason of the tables.
 
-The cells come from docs/reference/feature-support.md, which task_test keeps equal to the tables of options and rules.
+The cells come from docs/reference/commands.md, which task_test keeps equal to the tables of options and rules.
 """
 import argparse
 import collections

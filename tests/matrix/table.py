@@ -115,7 +115,7 @@ def counts(cells):
 
 
 def markdown():
-    """The rules, as docs/reference/feature-support.md has them."""
+    """The rules, as docs/reference/commands.md has them."""
     def text(values, dimension):
         if values == dimension:
             return "any"

@@ -87,7 +87,7 @@ Status check_private_flags(const CLI::App& command, const TaskSpec& spec, std::i
   for (const std::string& flag : command.given_options()) {
     if (!spec.is_private || std::ranges::count(kOfModel, flag) + std::ranges::count(allowed, flag) > 0) continue;
     if (const TaskOption* const option = find_option(flag, spec.entry); option == nullptr || !option->is_private_safe)
-      return Error{ErrorCode::kUnsupported, flag + " cannot be used with --private (docs/reference/feature-support.md#options)"};
+      return Error{ErrorCode::kUnsupported, flag + " cannot be used with --private (docs/reference/commands.md#options)"};
   }
   return {};
 }

@@ -1,4 +1,4 @@
-// The tables of docs/reference/feature-support.md and the keys of the fleet schema follow from the tables of options and rules.
+// The tables of docs/reference/commands.md and the keys of the fleet schema follow from the tables of options and rules.
 // With TIDELINE_UPDATE=1 both are written instead of compared.
 #include <algorithm>
 #include <array>
@@ -102,7 +102,7 @@ TEST(SupportPage, EveryAbsentOptionHasAReason) {
 }
 
 TEST(SupportPage, HasTheTablesOfOptionsAndRules) {
-  const std::string path = source_path("docs/reference/feature-support.md");
+  const std::string path = source_path("docs/reference/commands.md");
   std::string wanted = read_file(path, 1 << 20).value();
   for (const auto& [head, table] :
        {std::pair{"| Option |", options_table()}, {"| Absent options |", absent_table()}, {"| Feature |", rules_table()}}) {
