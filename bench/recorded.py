@@ -6,7 +6,7 @@ from collections.abc import Callable
 from report import site_tables, table
 
 Row = dict[str, str]
-PERFORMANCE = "docs/performance.md"
+PERFORMANCE, METHODS = "docs/performance.md", "bench/README.md"
 
 
 def printed_rows(lines: list[str]) -> list[Row]:
@@ -73,11 +73,14 @@ BENCHMARKS = {
     "splitting": Benchmark([f'"$BIN/bench_splitting" {part}' for part in ("rivals", "arrivals")],
                            "200 fleets against the rivals, and the first 40 for arrivals.", needs_idle=False,
                            page="docs/papers/splitting.md"),
-    "fleet-plans": Benchmark(['"$BIN/bench_splitting" time'], "Whole plans with the advice for all refusals."),
+    "fleet-plans": Benchmark(['"$BIN/bench_splitting" time'], "Whole plans with the advice for all refusals.",
+                             page=METHODS),
     "neighbour": Benchmark(['"$PYTHON" bench/fleet/neighbour --phases 1:8,0.7:16,0.5:20,1:20'],
                            "Shares of the wanted results; the first table has the medians of three runs."),
-    "other-sites": Benchmark(['"$PYTHON" bench/fleet/other_sites'], "One run of 15 s; in brackets, without further cuts."),
-    "slow-server": Benchmark(['"$PYTHON" bench/fleet/slow_server'], "One run of three minutes, with three fleets at a time."),
+    "other-sites": Benchmark(['"$PYTHON" bench/fleet/other_sites'], "One run of 15 s; in brackets, without further cuts.",
+                             page=METHODS),
+    "slow-server": Benchmark(['"$PYTHON" bench/fleet/slow_server'], "One run of three minutes, with three fleets at a time.",
+                             page=METHODS),
     "links": Benchmark([f"bench/adapt/links --faults {some}"
                         for some in ("none narrow silent one-way", "flapping fading delay loss")],
                        "Mean latency in ms (late requests of 130); one run, four faults at a time. The ratio is the mean of both "
@@ -87,14 +90,15 @@ BENCHMARKS = {
                         "YOLOX-nano takes 416 x 416 pixels."),
     "cores": Benchmark([f"{CORES} --rows lone predicted"],
                        "Medians of 11 turns with their quartiles, and of five predictions with their range."),
-    "cores-camera": Benchmark([f"{CORES} --rows camera"], "One run of 10 s."),
-    "cores-load": Benchmark([f"{CORES} --rows rate tail"], "Medians of 32 turns and of three runs, with their quartiles."),
+    "cores-camera": Benchmark([f"{CORES} --rows camera"], "One run of 10 s.", page=METHODS),
+    "cores-load": Benchmark([f"{CORES} --rows rate tail"], "Medians of 32 turns and of three runs, with their quartiles.",
+                            page=METHODS),
     "hop": Benchmark(['"$BIN/split_bench" hop'],
-                     "Medians of at least 500 requests, in turns of 20. Both sides poll for 50 us before they sleep."),
+                     "Medians of at least 500 requests, in turns of 20. Both sides poll for 50 us before they sleep.", page=METHODS),
     "split": Benchmark(['"$BIN/split_bench" loopback'], "One run.", split_table),
     "scale": Benchmark(["bench/fleet/scale"], "One run, with all nodes on the same machine."),
     "month": Benchmark(['"$PYTHON" bench/month/quiet_site "$YOLOX_NANO" "$ROOM_SCENE" '
                         '--visits 4-20,20-46,48-70,72-88,90-120,122-137'], "One run, with two visits for each camera.",
-                       needs_idle=False, page="bench/README.md"),
+                       needs_idle=False, page=METHODS),
     "predicted": Benchmark(['"$BIN/split_bench" plans']),
 }
