@@ -1,4 +1,4 @@
-# BranchyNet's joint loss on Fashion-MNIST; docs/papers/branchynet.md has the results. To run it: examples/run branchynet
+# BranchyNet's joint loss on Fashion-MNIST; docs/papers/branchynet.md describes it. To run it: examples/run branchynet
 version: 1
 model: branchy-lenet.onnx
 output: prob
