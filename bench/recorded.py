@@ -94,7 +94,8 @@ BENCHMARKS = {
     "cores-load": Benchmark([f"{CORES} --rows rate tail"], "Medians of 32 turns and of three runs, with their quartiles.",
                             page=METHODS),
     "hop": Benchmark(['"$BIN/split_bench" hop'],
-                     "Medians of at least 500 requests, in turns of 20. Both sides poll for 50 us before they sleep.", page=METHODS),
+                     "Medians of at least 500 requests, in turns of 20. Both sides poll for 50 us before they sleep.",
+                     page=METHODS),
     "split": Benchmark(['"$BIN/split_bench" loopback'], "One run.", split_table),
     "scale": Benchmark(["bench/fleet/scale"], "One run, with all nodes on the same machine."),
     "month": Benchmark(['"$PYTHON" bench/month/quiet_site "$YOLOX_NANO" "$ROOM_SCENE" '

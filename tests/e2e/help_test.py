@@ -42,7 +42,7 @@ class Help(Case):
         if "TIDELINE_UPDATE" in os.environ:
             path.write_text(wanted, encoding="utf-8")
         else:
-            self.assertTrue(page == wanted, "docs/reference/commands.md is stale; run tests/e2e/help_test.py with TIDELINE_UPDATE=1")
+            self.assertTrue(page == wanted, f"{path} is stale; run tests/e2e/help_test.py with TIDELINE_UPDATE=1")
 
     def test_every_command_is_in_a_group(self):
         sections = re.split(r"^([A-Z][a-z ]+):\n", self.tideline("--help-all").stdout, flags=re.M)[3:]

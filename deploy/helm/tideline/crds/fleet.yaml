@@ -190,7 +190,8 @@ spec:
                       maximum: 28
                       type: integer
                     metered:
-                      description: Counts toward the upload metric.
+                      description: Fleets send the fewest bytes on it, and it counts toward the upload
+                        metric.
                       type: boolean
                     shared:
                       description: Divides the bandwidth among the links of each from node.
