@@ -27,9 +27,9 @@ SERVING = "docs/guides/serving.md"
 SITES = "docs/guides/sites.md"
 FLEETS = "docs/guides/fleets.md"
 NEED_TRAINING = {"docs/guides/training.md", "docs/guides/privacy.md"}
-TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, FLEETS, ALERTS}
+TUTORIALS = {FIRST_MODEL, FIRST_CAMERA, SITES, ALERTS}
 # The other sections of such a page have their own tests.
-OPENING_SECTIONS = {SERVING: "Post an image"}
+OPENING_SECTIONS = {SERVING: "Post an image", FLEETS: "Power budgets"}
 REAL_FILES = ("YOLOX_NANO", "ROOM_SCENE", "SITE_SCENE")
 is_recording = False
 
@@ -84,7 +84,7 @@ class Guides(unittest.TestCase):
         self.first_camera()
         self.reader.run("rm -r home")
         self.reader.follow(SITES, only_recorded=True)
-        self.reader.follow(FLEETS, only_recorded=True)
+        self.reader.follow(FLEETS, only_recorded=True, section="Start a fleet")
         self.reader.run("rm -r fleet.yaml.state*")
         self.reader.start_broker("192.0.2.40")
         self.mqtt()
