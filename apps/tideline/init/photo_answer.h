@@ -10,7 +10,7 @@
 namespace tideline::app {
 
 struct PhotoAnswer {
-  std::string json;                // as answer.json (docs/reference/run.md)
+  std::string json;                // as answer.json (docs/internals/formats/run-output.md)
   std::vector<std::string> found;  // "2 x person", the most frequent first; of a classifier "tabby cat 82 %"
   std::vector<std::string> notes;  // what is odd about the answer
   std::string picture;             // a JPEG with the answer drawn on it

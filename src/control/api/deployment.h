@@ -73,7 +73,7 @@ struct DeploymentOptions {
   std::optional<double> min_accuracy{};
   std::optional<Millis> deadline{};  // as `run --limit latency=`
   double rate_per_s = 0;             // that plans should keep up with; 0: unknown
-  // Any option of docs/reference/feature-support.md, as text: {{"then", "plates.onnx"}, {"events", "mqtt://broker/yard"}}.
+  // Any option of docs/reference/commands.md, as text: {{"then", "plates.onnx"}, {"events", "mqtt://broker/yard"}}.
   std::vector<std::pair<std::string, std::string>> settings{};
   std::vector<std::string> open_to{};  // as `--open-to`: the networks whose nodes are called unencrypted
 };

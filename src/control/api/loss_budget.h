@@ -1,4 +1,4 @@
-// --max-loss: turns one budget into variants, codecs and an accuracy limit for the planner (docs/guides/max-loss.md).
+// --max-loss: turns one budget into variants, codecs and an accuracy limit for the planner (docs/guides/less-work.md).
 #pragma once
 
 #include <cstdint>

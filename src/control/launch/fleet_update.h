@@ -1,5 +1,5 @@
 // The trial of a fleet's new model versions, before a start, a reload or the edit of a site commits them
-// (docs/guides/update-a-model.md). Stateless.
+// (docs/guides/models.md). Stateless.
 #pragma once
 
 #include <functional>

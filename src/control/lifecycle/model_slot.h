@@ -1,5 +1,5 @@
 // ModelSlot: the version of a model that a service runs, and the rule by which it follows the model's files
-// (docs/guides/update-a-model.md). A new version is loaded and tried beside the running one, and replaces it only if its files
+// (docs/guides/models.md). A new version is loaded and tried beside the running one, and replaces it only if its files
 // stayed the same throughout. Failures are retried with a back-off. If the first load fails, the version that was accepted last
 // runs. Thread-safe, with one is_due() or load() at a time.
 //

@@ -1,4 +1,4 @@
-// What a Triton config.pbtxt says about which model answers (docs/reference/serve.md#triton-repositories). Pure; thread-safe.
+// What a Triton config.pbtxt says about which model answers (docs/internals/formats/model-folder.md). Pure; thread-safe.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // PostedFrames: the frames of a task that others bring by HTTP, and wait for its answer: `frames: {listen: "127.0.0.1:5000"}`
-// (docs/guides/recorders.md). PostedFeeds makes them, and has the servers. Tasks with the same address share one.
+// (docs/guides/serving.md). PostedFeeds makes them, and has the servers. Tasks with the same address share one.
 //
 // Thread-safe but for PostedFeeds. A feed may outlive it; then nothing comes any more.
 //

@@ -1,5 +1,5 @@
 // The input size of the default detector: the camera's aspect ratio, and no more pixels than the machine runs in half a second
-// (docs/reference/site-folder.md). Stateless.
+// (docs/internals/site-edits.md). Stateless.
 #pragma once
 
 #include <cstdint>

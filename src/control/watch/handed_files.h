@@ -1,5 +1,5 @@
 // Copies that root makes of the files on its command line, for a site's owner who cannot read them, as in a private home
-// (docs/reference/site-folder.md#root). Not thread-safe: it changes the process's user meanwhile.
+// (docs/internals/site-edits.md#root). Not thread-safe: it changes the process's user meanwhile.
 #pragma once
 
 #include <memory>

@@ -1,4 +1,4 @@
-// The model version that a site's last update has replaced, in its folder `previous` (docs/reference/site-folder.md). Stateless.
+// The model version that a site's last update has replaced, in its folder `previous` (docs/guides/sites.md). Stateless.
 #pragma once
 
 #include <optional>

@@ -17,7 +17,7 @@ struct EditedSite {
   std::vector<std::string> tasks = {};  // those that are new, or may need other capacity now
 };
 
-// Applies a command line (docs/reference/site-folder.md). `site.model` may be empty. REQUIRES: its sources are named by
+// Applies a command line (docs/internals/site-edits.md). `site.model` may be empty. REQUIRES: its sources are named by
 // StoredSite::name_sources(), and it has a model if StoredSite::model_for() has none.
 Result<EditedSite> edit_site(site::FolderEdit& edit, const StoredSite& stored, Site site);
 

@@ -1,4 +1,4 @@
-// ModelVersion: the identity of a model's weights, labels and settings together (docs/guides/update-a-model.md). A value.
+// ModelVersion: the identity of a model's weights, labels and settings together (docs/guides/models.md). A value.
 #pragma once
 
 #include <string>

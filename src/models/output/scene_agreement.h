@@ -1,5 +1,5 @@
 // SceneAgreement: whether results keep an accuracy budget on a scene, over all classes together and for each one. A frame in
-// which neither result has anything is no evidence. docs/guides/max-loss.md has the rules. A value.
+// which neither result has anything is no evidence. docs/guides/less-work.md has the rules. A value.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The `score_margin` of a detector (docs/guides/max-loss.md). A weak box has a score below the threshold by at most the margin.
+// The `score_margin` of a detector (docs/guides/less-work.md). A weak box has a score below the threshold by at most the margin.
 // It lets a box of another result agree, and never reaches a user. Pure; thread-safe.
 #pragma once
 

@@ -1,4 +1,4 @@
-// DeepStack: answers pictures as a DeepStack server does, for the recorders and scripts that know one (docs/guides/recorders.md):
+// DeepStack: answers pictures as a DeepStack server does, for the recorders and scripts that know one (docs/guides/serving.md):
 //   POST /v1/vision/detection       the first detector among the tasks
 //   POST /v1/vision/scene           the first classifier
 //   POST /v1/vision/custom/NAME     the task of that name

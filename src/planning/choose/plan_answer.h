@@ -92,7 +92,7 @@ std::string tiles_text(const PlanAnswer& answer);
 
 // docs/internals/formats/plan-output.md has the keys: of one plan, of a trade-off, and of limits that clash.
 std::string plan_json(const PlanAnswer& answer);
-// Keys that plan and run answer with alike: `hosts` and `corrected_plan` (docs/reference/run.md).
+// Keys that plan and run answer with alike: `hosts` and `corrected_plan` (docs/internals/formats/run-output.md).
 nlohmann::ordered_json correction_json(const std::vector<HostFactor>& hosts, const std::optional<Correction>& correction);
 
 }  // namespace tideline

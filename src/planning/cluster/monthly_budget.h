@@ -1,4 +1,4 @@
-// The rules for a cluster's link with a monthly data budget (docs/reference/monthly-budget.md). Pure.
+// The rules for a cluster's link with a monthly data budget (docs/guides/fleets.md). Pure.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Tasks that arrive at a site, decided by a policy of planning/schedule/online (docs/reference/fleet.md#online-policies).
+// Tasks that arrive at a site, decided by a policy of planning/schedule/online (docs/guides/fleets.md#online-policies).
 //
 // The policy sees mean loads (mean_site.h), and decides as it does in `tideline schedule`. Each of its answers must also pass the
 // deadline test of schedulability.h. If that fails, the newcomer gets the nearest cut that passes, or else it is refused and

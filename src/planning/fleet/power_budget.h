@@ -1,4 +1,4 @@
-// `power_budget` of a fleet: a limit on the mean watts of single nodes (docs/guides/power-budget.md). Pure functions;
+// `power_budget` of a fleet: a limit on the mean watts of single nodes (docs/guides/fleets.md). Pure functions;
 // thread-safe.
 //
 //   watts = idle + sum over routes of rate * joules above idle (planning/cost/bill.h) + the cameras' decoders

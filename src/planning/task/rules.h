@@ -1,4 +1,4 @@
-// The table of features that do not combine, for all entry points. docs/reference/feature-support.md is generated from it.
+// The table of features that do not combine, for all entry points. docs/reference/commands.md is generated from it.
 //
 // A task is checked whenever more of it is known: its options, then its model, then each route. Pure.
 #pragma once

@@ -1,4 +1,4 @@
-// The TLS keys of a site's cameras: a file for each host and port (docs/reference/site-folder.md). It is a stored format. A key
+// The TLS keys of a site's cameras: a file for each host and port (docs/internals/stored-formats.md). A key
 // is named by the SHA-256 of its SubjectPublicKeyInfo, so a renewed certificate with the same key is no change. Thread-safe.
 #pragma once
 

@@ -1,4 +1,4 @@
-// Counts the IP bytes of a site's uplink, on the host of its gateway (docs/reference/monthly-budget.md).
+// Counts the IP bytes of a site's uplink, on the host of its gateway (docs/guides/fleets.md).
 #pragma once
 
 #include <map>

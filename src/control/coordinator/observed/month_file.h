@@ -1,4 +1,4 @@
-// The file that keeps a month's count across restarts (docs/reference/monthly-budget.md#stored-counts). Pure.
+// The file that keeps a month's count across restarts (docs/internals/stored-formats.md#a-months-traffic). Pure.
 #pragma once
 
 #include <string>
