@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/base64.h"
+
 namespace tideline::report {
 namespace {
 
@@ -41,19 +43,6 @@ footer { margin-top: 2.5rem; color: var(--muted); font-size: .875rem; }
 }
 )";
 
-std::string base64(std::span<const std::byte> bytes) {
-  constexpr std::string_view kDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string text;
-  text.reserve((bytes.size() + 2) / 3 * 4);
-  for (std::size_t i = 0; i < bytes.size(); i += 3) {
-    std::uint32_t group = 0;
-    for (std::size_t k = 0; k < 3; ++k)
-      group = group << 8 | (i + k < bytes.size() ? std::to_integer<std::uint32_t>(bytes[i + k]) : 0);
-    for (std::size_t k = 0; k < 4; ++k) text += i + k <= bytes.size() ? kDigits[group >> (18 - 6 * k) & 63] : '=';
-  }
-  return text;
-}
-
 // Figures of one page may have the same ids, which only their attributes hold: text has no quotation marks left.
 std::string with_own_ids(std::string_view svg, int figure) {
   std::string text(svg);
@@ -85,7 +74,7 @@ void Page::picture(const Picture& picture) {
   const std::string name = escape_xml(picture.name);
   body_ += fmt::format(
       "<div class=\"seen\"><div class=\"photo\"><img src=\"data:image/{};base64,{}\" width=\"{}\" height=\"{}\" alt=\"{}\"/>",
-      is_png ? "png" : "jpeg", base64(picture.bytes), picture.width, picture.height, name);
+      is_png ? "png" : "jpeg", to_base64(picture.bytes), picture.width, picture.height, name);
   body_ += fmt::format("<svg viewBox=\"0 0 {} {}\" aria-hidden=\"true\">", picture.width, picture.height);
   const double radius = std::max(picture.width, picture.height) / 55.0;
   std::string list;
@@ -120,7 +109,7 @@ void Page::image_rows(std::span<const ImageRow> rows) {
     body_ += fmt::format(
         "<figure><figcaption><b>{0}</b> {1}</figcaption><img src=\"data:image/{2};base64,{3}\" alt=\"{0}\" "
         "style=\"width: 100%; image-rendering: pixelated\"/></figure>\n",
-        escape_xml(row.label), escape_xml(row.detail), is_png ? "png" : "jpeg", base64(row.bytes));
+        escape_xml(row.label), escape_xml(row.detail), is_png ? "png" : "jpeg", to_base64(row.bytes));
   }
 }
 

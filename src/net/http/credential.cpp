@@ -6,8 +6,8 @@
 
 #include <crypt.h>
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
+#include "core/base/base64.h"
 #include "core/base/file_text.h"
 #include "core/base/text.h"
 #include "net/http/form.h"
@@ -16,13 +16,7 @@ namespace tideline::http {
 namespace {
 
 std::optional<Login> parse_basic(std::string_view encoded) {
-  std::string text(encoded.size(), '\0');
-  const int size = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(text.data()),
-                                   reinterpret_cast<const unsigned char*>(encoded.data()), static_cast<int>(encoded.size()));
-  // OpenSSL counts the padding as zero bytes.
-  const int padding = encoded.ends_with("==") ? 2 : encoded.ends_with('=') ? 1 : 0;
-  if (size <= padding) return std::nullopt;
-  text.resize(static_cast<std::size_t>(size - padding));
+  const std::string text = from_base64(encoded).value_or("");
   const std::size_t colon = text.find(':');
   // crypt() would ignore what follows a zero byte.
   if (colon == std::string::npos || text.size() - colon - 1 > kSecretBytesMax || text.find('\0') != std::string::npos)

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/base64.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/tensor/strings.h"
@@ -53,21 +54,9 @@ Status read_parameters(JsonReader& reader, std::initializer_list<std::string_vie
 }
 
 Result<Buffer> decode_base64(std::string_view text) {
-  constexpr std::string_view kAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  for (int padding = 0; padding < 2 && text.ends_with('='); ++padding) text.remove_suffix(1);
-  Buffer bytes(text.size() * 3 / 4);
-  std::byte* next = bytes.data();
-  std::uint32_t bits = 0, count = 0;
-  for (const char c : text) {
-    const std::size_t value = kAlphabet.find(c);
-    if (value == std::string_view::npos) return invalid("a file in JSON must be base64");
-    bits = bits << 6 | static_cast<std::uint32_t>(value);
-    count += 6;
-    if (count < 8) continue;
-    count -= 8;
-    *next++ = static_cast<std::byte>(bits >> count & 0xff);
-  }
-  return bytes;
+  const std::optional<std::string> bytes = from_base64(text);
+  if (!bytes) return invalid("a file in JSON must be base64");
+  return Buffer::copy_of(std::as_bytes(std::span(*bytes)));
 }
 
 Result<Buffer> read_binary_data(std::string_view bytes, const TensorSpec& spec) {

@@ -2,5 +2,5 @@
 tideline_library(kube ONCE
   SOURCES client.cpp credentials.cpp election.cpp informer.cpp objects.cpp
   DEPENDS tideline_base tideline_http_client tideline_platform nlohmann_json::nlohmann_json
-  PRIVATE OpenSSL::Crypto fmt::fmt Threads::Threads)
+  PRIVATE fmt::fmt Threads::Threads)
 tideline_test(kube_test SOURCES kube_test.cpp DEPENDS tideline_kube tideline_http)

@@ -5,10 +5,10 @@
 #include <filesystem>
 
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
 #include "core/base/address.h"
 #include "core/base/address_parts.h"
+#include "core/base/base64.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/base/trim.h"
@@ -22,16 +22,10 @@ namespace {
 constexpr std::uint64_t kTokenFileBytesMax = 64 << 10;
 
 Result<std::string> read_base64(const YamlNode& node) {
-  TIDELINE_TRY(std::string text, node.text_or(""));
-  std::erase_if(text, [](char each) { return each == ' ' || each == '\n'; });
-  std::string bytes(text.size(), '\0');
-  const int size = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(bytes.data()),
-                                   reinterpret_cast<const unsigned char*>(text.data()), static_cast<int>(text.size()));
-  // The library counts the padding as bytes.
-  const int padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
-  if (size < padding) return node.error("expected base64");
-  bytes.resize(static_cast<std::size_t>(size - padding));
-  return bytes;
+  TIDELINE_TRY(const std::string text, node.text_or(""));
+  std::optional<std::string> bytes = from_base64(text);
+  if (!bytes) return node.error("expected base64");
+  return std::move(*bytes);
 }
 
 Result<std::string> read_path(const YamlNode& node, const std::string& kubeconfig) {

@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <openssl/evp.h>
 #include <nlohmann/json.hpp>
 
+#include "core/base/base64.h"
 #include "core/base/text.h"
 #include "core/endpoints/hours.h"
 #include "core/endpoints/zone.h"
@@ -21,14 +21,6 @@ namespace {
 
 // More does not fit a phone's screen, and ntfy turns a message above 4 kB into a file.
 constexpr std::size_t kFindingsBytesMax = 300;
-
-std::string to_base64(std::string_view bytes) {
-  // OpenSSL appends a zero byte.
-  std::vector<unsigned char> text((4 * ((bytes.size() + 2) / 3)) + 1);
-  const int size =
-      EVP_EncodeBlock(text.data(), reinterpret_cast<const unsigned char*>(bytes.data()), static_cast<int>(bytes.size()));
-  return {text.begin(), text.begin() + size};
-}
 
 // These three accept any JSON, because a line may come from a damaged spool.
 const nlohmann::json& member_of(const nlohmann::json& object, const char* key) {
