@@ -74,6 +74,19 @@ TEST(Wav, ReadsDataWhoseSizeWasNeverWritten) {
   }
 }
 
+TEST(Wav, Rf64StatesTheSizeOfItsSamplesInAChunk) {
+  const auto samples = [](char size, const std::string& after) {
+    const Buffer plain = encode_wav(std::vector{0.5F, -0.25F}, 8000);
+    std::string file(reinterpret_cast<const char*>(plain.data()), plain.size()), sizes = "ds64" + std::string(32, '\0');
+    sizes[4] = 28;
+    sizes[16] = size;
+    file.replace(kWavHeaderBytes - 4, 4, 4, '\xff').replace(0, 4, "RF64").insert(12, sizes).append(after);
+    return decode_wav(std::as_bytes(std::span(file))).value().samples;
+  };
+  EXPECT_THAT(samples(4, std::string("LIST\4\0\0\0INFO", 12)), ElementsAre(0.5F, -0.25F));
+  EXPECT_THAT(samples(0, ""), ElementsAre(0.5F, -0.25F));  // as ffmpeg writes to a pipe
+}
+
 TEST(Wav, DamagedHeadersGiveAnErrorOrNoMoreSamplesThanBytes) {
   std::mt19937 random(2018);
   const Buffer whole = encode_wav(tone(440, 8000, 40), 8000);

@@ -126,15 +126,18 @@ Result<SoundClip> decode_wav(std::span<const std::byte> file, std::uint32_t chan
   if (!is_wav(file)) return Error{ErrorCode::kUnsupported, fmt::format("expected a WAV file: {}", kConvertHint)};
   std::string_view rest = wav_text(file).substr(12);
   std::optional<WavFormat> format;
+  std::optional<std::uint64_t> long_size;  // of the samples in RF64 (EBU Tech 3306)
   while (rest.size() >= 8) {
     const std::string_view id = rest.substr(0, 4);
     const std::size_t size = load_little_endian<std::uint32_t>(rest, 4);
     rest.remove_prefix(8);
     if (id == "data") {
       if (!format) return damaged_wav("its samples come before their format");
-      // A recorder that was interrupted leaves the size at 0.
-      return read_wav_samples(*format, size == 0 && !rest.starts_with("LIST") ? rest : rest.substr(0, size), channel);
+      const std::uint64_t bytes = size == UINT32_MAX ? long_size.value_or(size) : size;
+      // A recorder that was interrupted, or wrote to a pipe, leaves the size at 0.
+      return read_wav_samples(*format, bytes == 0 && !rest.starts_with("LIST") ? rest : rest.substr(0, bytes), channel);
     }
+    if (id == "ds64" && std::min(size, rest.size()) >= 16) long_size = load_little_endian<std::uint64_t>(rest, 8);
     if (id == "fmt ") {
       TIDELINE_TRY(format, read_wav_format(rest.substr(0, size)));
     }
