@@ -101,9 +101,12 @@ Result<std::string> zone_entry(const std::string& option) {
     return fmt::format("{{{}: {}}}", quoted_zone(name),
                        setting.empty() ? points : fmt::format("{{points: {}{}}}", points, setting));
   };
-  if (is_zone_name(name) && list.starts_with("[[")) return entry(list);
+  if (!list.empty() && !is_zone_name(name))
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("--zone: a zone's name must be {}, found '{}'", kZoneNameRule, printable(name))};
+  if (list.starts_with("[[")) return entry(list);
   const std::vector<std::string> numbers = split(list, ',');
-  if (!is_zone_name(name) || list.empty() || numbers.size() % 2 != 0)
+  if (list.empty() || numbers.size() % 2 != 0)
     return Error{
         ErrorCode::kInvalidArgument,
         fmt::format("--zone: expected NAME=X,Y,X,Y,X,Y with coordinates from 0 to 1, such as drive=0,0.5,1,0.5,1,1; found '{}'",

@@ -42,6 +42,16 @@ const stbtt_fontinfo* font() {
 
 }  // namespace
 
+bool has_letters(std::string_view text) {
+  const stbtt_fontinfo* const info = font();
+  for (std::size_t at = 0, length = 0; at < text.size(); at += length) {
+    length = utf8_length(text, at);
+    if (info == nullptr || length == 0) return false;
+    if (stbtt_FindGlyphIndex(info, static_cast<int>(code_point(text.substr(at, length)))) == 0) return false;
+  }
+  return true;
+}
+
 Lettering letter(std::string_view text, std::uint32_t height, std::uint32_t width_max) {
   const stbtt_fontinfo* const info = font();
   if (info == nullptr || height == 0 || width_max == 0) return {};

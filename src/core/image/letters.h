@@ -18,4 +18,7 @@ struct Lettering {
 // One line of `height` pixels, at most `width_max` wide: what does not fit is left out. Text that is no UTF-8 gives nothing.
 Lettering letter(std::string_view text, std::uint32_t height, std::uint32_t width_max);
 
+// Whether the font has every character of `text`. It lacks Chinese, Japanese and Korean ones, among others.
+bool has_letters(std::string_view text);
+
 }  // namespace tideline::image

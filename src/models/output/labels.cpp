@@ -34,21 +34,26 @@ Status check_label(std::string_view label) {
 
 using Numbered = std::map<std::size_t, std::string>;
 
-std::optional<std::size_t> missing_number(const Numbered& labels) {
-  std::size_t expected = 0;
-  for (const auto& [number, label] : labels)
-    if (number != expected++) return expected - 1;
-  return std::nullopt;
+// Numbers that begin later may count from 1, or leave out a background class.
+constexpr std::string_view kLacksZero =
+    "no label has the number 0; classes count from 0: give that one a name too, such as '0 none'";
+
+Status add_label(Numbered& labels, std::size_t number, std::string label) {
+  if (number >= limits::kLabelsMax)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("the class number {} is above {}", number, limits::kLabelsMax - 1)};
+  if (!labels.emplace(number, std::move(label)).second)
+    return Error{ErrorCode::kInvalidArgument, fmt::format("two labels have the number {}", number)};
+  return {};
 }
 
+// A class that is left out goes by its number, as all do in a model without labels.
 std::vector<std::string> in_order(const Numbered& labels) {
   std::vector<std::string> names;
-  for (const auto& [number, label] : labels) names.push_back(label);
+  for (const auto& [number, label] : labels) {
+    while (names.size() < number) names.push_back(std::to_string(names.size()));
+    names.push_back(label);
+  }
   return names;
-}
-
-std::string lacks(std::size_t number) {
-  return fmt::format("no label has the number {0}; classes count from 0: give that one a name too, such as '{0} none'", number);
 }
 
 Result<std::vector<std::string>> read_map(const YamlNode& node, const YamlMap& map) {
@@ -73,10 +78,9 @@ Result<std::vector<std::string>> read_map(const YamlNode& node, const YamlMap& m
     std::string label = key;
     if (!names_first) label = std::move(text);
     if (const Status fits = check_label(label); !fits) return value.error(fits.error().message);
-    if (!labels.emplace(*number, std::move(label)).second)
-      return value.error(fmt::format("two labels have the number {}", *number));
+    if (const Status added = add_label(labels, *number, std::move(label)); !added) return value.error(added.error().message);
   }
-  if (const auto missing = missing_number(labels)) return node.error(lacks(*missing));
+  if (!labels.empty() && !labels.contains(0)) return node.error(std::string(kLacksZero));
   return in_order(labels);
 }
 
@@ -101,13 +105,10 @@ Result<std::vector<std::string>> read_classes(std::vector<NamedClass> classes, s
     if (each.name.find_first_of(std::string_view("\0\n", 2)) != std::string::npos)
       return refusal(name, each.line, "a label contains a line break or a zero byte: is a quote missing, or the file not UTF-8?");
     if (!has_numbers) each.number = i;
-    if (!labels.emplace(*each.number, with_plain_spaces(std::move(each.name))).second)
-      return refusal(name, each.line, fmt::format("two labels have the number {}", *each.number));
+    if (const Status added = add_label(labels, *each.number, with_plain_spaces(std::move(each.name))); !added)
+      return refusal(name, each.line, added.error().message);
   }
-  if (const auto missing = missing_number(labels)) {
-    const auto next = std::find_if(classes.begin(), classes.end(), [&](const NamedClass& each) { return each.number > missing; });
-    return refusal(name, next->line, lacks(*missing));
-  }
+  if (!labels.empty() && !labels.contains(0)) return refusal(name, classes.front().line, kLacksZero);
   return in_order(labels);
 }
 

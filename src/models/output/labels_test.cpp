@@ -190,10 +190,14 @@ TEST(Labels, MayHaveNumbersOfTheirOwn) {
   }
 }
 
-TEST(Labels, AMissingNumberIsNamed) {
+TEST(Labels, AClassThatIsLeftOutGoesByItsNumber) {
+  EXPECT_EQ(*parse_labels("0 person\n1 car\n3 bus\n", "labels.txt"), (Names{"person", "car", "2", "bus"}));
+  EXPECT_EQ(*parse_labels("names: {0: person, 2: car}\n", "data.yaml"), (Names{"person", "1", "car"}));
+  EXPECT_NE(refusal_of("0 person\n1 car\n99999999999 bus\n").find("99999999999 is above 99999"), std::string::npos);
+}
+
+TEST(Labels, AmbiguousNumbersAreRefused) {
   EXPECT_NE(refusal_of("1 person\n2 car\n").find("no label has the number 0"), std::string::npos);
-  EXPECT_NE(refusal_of("0 person\n1 car\n3 bus\n").find("no label has the number 2"), std::string::npos);
-  EXPECT_NE(refusal_of("names: {0: person, 2: car}\n").find("no label has the number 1"), std::string::npos);
   EXPECT_NE(refusal_of("{\"0\": \"a\", \"00\": \"b\"}").find("two labels have the number 0"), std::string::npos);
   EXPECT_NE(refusal_of("{\"0\": \"a\", \"x\": \"b\"}").find("number of a class"), std::string::npos);
   EXPECT_FALSE(refusal_of("nc: 3\n", "data.yaml").empty());

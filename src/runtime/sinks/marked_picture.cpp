@@ -9,6 +9,7 @@
 #include "core/image/draw.h"
 #include "core/image/encode.h"
 #include "core/image/image.h"
+#include "core/image/letters.h"
 
 namespace tideline::answers {
 namespace {
@@ -19,8 +20,14 @@ constexpr std::uint32_t kThumbnailSide = 48;
 // Of a classifier: what it takes the picture for, and what else it may be.
 constexpr std::size_t kClassesNamed = 3;
 
+// The font would draw empty boxes for the letters that it lacks.
+std::string drawn_name(const ScoredClass& entry) {
+  if (entry.label && image::has_letters(*entry.label)) return *entry.label;
+  return entry.class_id ? fmt::format("class {}", *entry.class_id) : "text";
+}
+
 PictureMark mark_of(const ScoredClass& entry, std::vector<std::array<double, 2>> corners) {
-  std::string text = entry.class_id && !entry.label ? "class " + entry.name() : entry.name();
+  std::string text = drawn_name(entry);
   if (entry.score && std::isfinite(*entry.score)) text += fmt::format(" {:.0f} %", 100 * *entry.score);
   return {.corners = std::move(corners), .text = std::move(text), .kind = entry.name()};
 }
@@ -34,7 +41,7 @@ std::vector<std::array<double, 2>> corners_of(const Detection& box) {
 PictureMark mark_of(const Detection& box) {
   PictureMark mark = mark_of(box.prediction, corners_of(box));
   const auto* second = box.second && box.second->result ? classes_of(*box.second->result) : nullptr;
-  if (second != nullptr && !second->empty() && second->front().label) mark.text += ": " + *second->front().label;
+  if (second != nullptr && !second->empty() && second->front().label) mark.text += ": " + drawn_name(second->front());
   return mark;
 }
 

@@ -71,6 +71,17 @@ TEST_F(PicturesTest, ShowTheResultOfASecondModel) {
   EXPECT_TRUE(picture_with({.result = Classes{.rows = {{ScoredClass{.label = "AB 123"}}}, .is_text = true}}) != plain);
 }
 
+TEST_F(PicturesTest, ShowTheClassNumberWhereTheFontLacksLetters) {
+  const auto picture_with = [](const std::string& label) {
+    Detection box = box_named("car", 0.9);
+    const ScoredClass entry{.class_id = 7, .label = label};
+    box.second = std::make_shared<const SecondResult>(SecondResult{.result = Classes{.rows = {{entry}}}});
+    return marked_picture(with_result(seen(0), one_frame({box}))).value();
+  };
+  EXPECT_TRUE(picture_with("\u732b") == picture_with("class 7"));
+  EXPECT_TRUE(picture_with("g\u00e5rd") != picture_with("class 7"));
+}
+
 TEST_F(PicturesTest, TheOldestGoAndNothingElse) {
   const std::string folder = folder_.path() + "/seen";
   const auto bytes = marked_picture(seen(0))->size();

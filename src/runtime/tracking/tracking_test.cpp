@@ -162,6 +162,7 @@ TEST(ZoneTest, ErrorsNameTheCause) {
                                           {"a=0,0,1,0,1,1,min_stay=soon", "min_stay"},
                                           {"a: {min_stay: 1s}", "points"},
                                           {"' a': [[0,0],[1,0],[1,1]]", "name must be"},
+                                          {"a =0,0,1,0,1,1", "name must be"},
                                           {"frame=0,0,1,0,1,1", "choose another"}}) {
     const auto zones = parse_zone_options({option});
     ASSERT_FALSE(zones) << option;
