@@ -61,10 +61,22 @@ add_library(onnx_proto INTERFACE)
 target_compile_definitions(onnx_proto INTERFACE ONNX_NAMESPACE=onnx ONNX_ML=1)
 target_link_libraries(onnx_proto INTERFACE "${ONNX_PROTO_LIBRARY}" protobuf::libprotobuf)
 
-# JPEG decoding; PNG is stb_image, a header of libstb-dev.
-find_library(TURBOJPEG_LIBRARY turbojpeg REQUIRED)
-add_library(turbojpeg INTERFACE)
-target_link_libraries(turbojpeg INTERFACE "${TURBOJPEG_LIBRARY}")
+# Images and their metadata. The JPEG library must be libjpeg-turbo; tests write their files with its other interface.
+find_package(JPEG REQUIRED)
+find_package(PNG 1.6.31 REQUIRED)
+find_library(EXIF_LIBRARY exif REQUIRED)
+add_library(exif INTERFACE)
+target_link_libraries(exif INTERFACE "${EXIF_LIBRARY}")
+if(TIDELINE_TESTS)
+  find_library(TURBOJPEG_LIBRARY turbojpeg REQUIRED)
+  add_library(turbojpeg INTERFACE)
+  target_link_libraries(turbojpeg INTERFACE "${TURBOJPEG_LIBRARY}")
+endif()
+
+# CRC-32C of frames and stored records.
+find_library(ISAL_LIBRARY isal REQUIRED)
+add_library(isal INTERFACE)
+target_link_libraries(isal INTERFACE "${ISAL_LIBRARY}")
 
 # Sound: Fourier transforms of features, and sample rate conversion.
 find_path(KISSFFT_INCLUDE kiss_fftr.h PATH_SUFFIXES kissfft REQUIRED)

@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "core/image/image.h"
+#include "core/image/jpeg_header.h"
 #include "models/input/input_steps.h"
 #include "models/input/picture_batch.h"
 #include "runtime/camera/picture_head.h"
@@ -45,6 +46,9 @@ extern "C" std::size_t LLVMFuzzerCustomMutator(std::uint8_t* data, std::size_t s
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::span<const std::byte> file(reinterpret_cast<const std::byte*>(data), size);
+  const auto stated = exif_orientation(file);
+  if (const auto header = read_jpeg_header({reinterpret_cast<const char*>(data), size}))
+    if (header->bytes > size || further_image_sizes(*header).size() > size) std::abort();
   const auto info = image_info(file);
   // Legal but slow; the limits themselves have unit tests.
   if (!info || std::uint64_t{info->width} * info->height > 1'000'000) return 0;
@@ -70,6 +74,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string head = camera::picture_head({reinterpret_cast<const char*>(data), size});
   const auto kept = image_info(std::as_bytes(std::span(head)));
   if (!head.empty() && (!kept || kept->width != info->width || kept->height != info->height)) std::abort();
+  if (!head.empty() && (!camera::is_picture_head(head) || *exif_orientation(std::as_bytes(std::span(head))) != *stated))
+    std::abort();
   const auto orientation = applied_orientation(section, file);
   if (!orientation || *orientation < 1 || *orientation > 8) std::abort();
   const bool turned = *orientation >= 5;

@@ -23,7 +23,7 @@ COMPILED_IN = [
     "/usr/include/nlohmann/json.hpp",
     "/usr/include/onnx/onnx_pb.h",
     "/usr/include/spdlog/spdlog.h",
-    "/usr/include/stb/stb_image.h",
+    "/usr/include/stb/stb_truetype.h",
     "/usr/include/yaml-cpp/yaml.h",
     "/usr/share/fonts/truetype/dejavu/DejaVuSans-Bold.ttf",
 ]

@@ -10,6 +10,7 @@
 #include "core/base/limits.h"
 #include "core/image/encode.h"
 #include "core/image/image.h"
+#include "core/image/jpeg_header.h"
 #include "core/image/stored_png.h"
 #include "runtime/camera/frame_cutter.h"
 #include "runtime/camera/frame_scale.h"
@@ -28,18 +29,6 @@ constexpr std::size_t kBlockPixels = 64;
 std::size_t padded(std::size_t width) { return (width + kBlockPixels - 1) / kBlockPixels * kBlockPixels; }
 
 Error unwritable() { return {ErrorCode::kUnsupported, "a frame of this size or pixel format cannot be converted"}; }
-
-// Whether the header defines its Huffman tables. Cameras leave them out where they are the usual ones.
-bool has_tables(std::string_view file) {
-  std::size_t at = 2;
-  while (at + 4 <= file.size() && file[at] == '\xff') {
-    const auto marker = static_cast<unsigned char>(file[at + 1]);
-    if (marker == 0xc4) return true;
-    if (marker == 0xda) return false;
-    at += 2 + (std::size_t{static_cast<unsigned char>(file[at + 2])} << 8) + static_cast<unsigned char>(file[at + 3]);
-  }
-  return true;
-}
 
 std::string with_tables(std::string_view jpeg) {
   std::string file;
@@ -205,7 +194,7 @@ Result<std::string> complete_jpeg(std::string frame, const Display& display) {
   constexpr std::string_view kEndMarker = "\xff\xd9";
   const auto bytes = [&] { return std::as_bytes(std::span(frame)); };
   const bool is_jpeg = image_format(bytes()) == ImageFormat::kJpeg;
-  if (is_jpeg && !has_tables(frame))
+  if (const auto header = read_jpeg_header(frame); header && !header->has_huffman_tables)
     if (std::string longer = with_tables(frame); !longer.empty()) frame = std::move(longer);
   if (const auto info = image_info(bytes()); !info) return info.error();
   const bool is_kept = is_jpeg && display.is_as_stored();

@@ -1,7 +1,7 @@
 tideline_library(image LOOPS
-  SOURCES decode.cpp draw.cpp encode.cpp exif.cpp jpeg.cpp letters.cpp png.cpp resample.cpp resize.cpp stb_png.cpp stored_png.cpp
+  SOURCES decode.cpp draw.cpp encode.cpp exif.cpp jpeg.cpp letters.cpp png.cpp resample.cpp resize.cpp stored_png.cpp
   DEPENDS tideline_base tideline_platform
-  PRIVATE turbojpeg ZLIB::ZLIB)
+  PRIVATE JPEG::JPEG PNG::PNG exif ZLIB::ZLIB)
 # The font is part of the program, so that letters need no file where it runs. The compiler's cache leaves out what includes a file
 # in this way.
 find_file(TIDELINE_FONT DejaVuSans-Bold.ttf PATHS /usr/share/fonts/truetype/dejavu /usr/share/fonts/TTF /usr/share/fonts/dejavu

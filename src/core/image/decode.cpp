@@ -7,7 +7,7 @@
 #include "core/base/units.h"
 #include "core/image/formats.h"
 #include "core/image/image.h"
-#include "core/platform/memory_claim.h"
+#include "core/image/jpeg_header.h"
 
 namespace tideline {
 
@@ -37,15 +37,17 @@ Result<ImageInfo> image_info(std::span<const std::byte> file) {
   if (file.size() > limits::kImageFileBytesMax)
     return Error{ErrorCode::kInvalidArgument, fmt::format("the file has {}, above the limit of {}", format_bytes(file.size()),
                                                           format_bytes(limits::kImageFileBytesMax))};
-  const std::string_view text(reinterpret_cast<const char*>(file.data()), file.size());
+  const std::string_view text = image::as_text(file);
   ImageInfo info{.format = image_format(file)};
   switch (info.format) {
     case ImageFormat::kJpeg: {
-      TIDELINE_TRY(info, image::jpeg_info(file));
+      TIDELINE_TRY(const JpegHeader header, read_jpeg_header(text));
+      info.width = header.width;
+      info.height = header.height;
       break;
     }
     case ImageFormat::kPng: {
-      TIDELINE_TRY(info, image::png_info(file));
+      TIDELINE_TRY(info, image::png_info(text));
       break;
     }
     case ImageFormat::kUnknown:
@@ -53,24 +55,24 @@ Result<ImageInfo> image_info(std::span<const std::byte> file) {
                    file.empty() ? "the file is empty" : "the file is neither JPEG nor PNG" + mistaken_for(text)};
   }
   const std::uint64_t pixels = std::uint64_t{info.width} * info.height;
-  if (pixels == 0) return Error{ErrorCode::kCorrupt, "the image has no pixels"};
   if (pixels > limits::kImagePixelsMax)
     return Error{ErrorCode::kInvalidArgument, fmt::format("the image has {}x{} pixels, above the limit of {}", info.width,
                                                           info.height, limits::kImagePixelsMax)};
   return info;
 }
 
+Result<MemoryClaim> image::claim_for_decoding(const ImageInfo& info, Bytes bytes) {
+  auto claim = claim_memory(bytes);
+  if (claim) return claim;
+  Error error = std::move(claim).error();
+  error.message = fmt::format("decoding the image of {}x{} pixels {}", info.width, info.height, error.message);
+  return error;
+}
+
 Result<Image> decode_image(std::span<const std::byte> file, PixelOrder order, std::uint32_t reduction_max) {
   TIDELINE_TRY(const ImageInfo info, image_info(file));
-  const bool is_jpeg = info.format == ImageFormat::kJpeg;
-  auto claim = claim_memory(is_jpeg ? image::jpeg_decoding_bytes(file, info, order, reduction_max)
-                                    : image::png_decoding_bytes(file, info));
-  if (!claim) {
-    Error error = std::move(claim).error();
-    error.message = fmt::format("decoding the image of {}x{} pixels {}", info.width, info.height, error.message);
-    return error;
-  }
-  return is_jpeg ? image::decode_jpeg(file, info, order, reduction_max) : image::decode_png(file, info, order);
+  return info.format == ImageFormat::kJpeg ? image::decode_jpeg(image::as_text(file), info, order, reduction_max)
+                                           : image::decode_png(image::as_text(file), info, order);
 }
 
 }  // namespace tideline

@@ -2,28 +2,45 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstring>
+#include <cstdlib>
 #include <memory>
 
-#include <turbojpeg.h>
+#include "core/image/jpeg_calls.h"
 
 namespace tideline {
 
 Result<std::vector<std::byte>> encode_jpeg(const ImageView& image, int quality) {
-  const std::unique_ptr<void, int (*)(tjhandle)> encoder(tjInitCompress(), tjDestroy);
-  if (!encoder) return Error{ErrorCode::kInternal, "the JPEG encoder cannot be created"};
-  const bool is_grey = image.channels == 1;
+  // Below this quality, quantisation hides the error of the fast transform.
+  constexpr int kExactTransformQuality = 96;
+  image::JpegCalls calls;
+  jpeg_compress_struct encoder{};
+  encoder.err = &calls;
   unsigned char* made = nullptr;
   unsigned long size = 0;
-  const int status = tjCompress2(encoder.get(), image.pixels, static_cast<int>(image.width), 0, static_cast<int>(image.height),
-                                 is_grey ? TJPF_GRAY : TJPF_RGB, &made, &size, is_grey ? TJSAMP_GRAY : TJSAMP_420,
-                                 std::clamp(quality, 1, 100), 0);
-  const std::unique_ptr<unsigned char, void (*)(unsigned char*)> owner(made, tjFree);
-  if (status != 0)
-    return Error{ErrorCode::kInvalidArgument, std::string("cannot be written as JPEG: ") + tjGetErrorStr2(encoder.get())};
-  std::vector<std::byte> file(size);
-  std::memcpy(file.data(), made, size);
-  return file;
+  const Status written = calls.run([&] {
+    jpeg_create_compress(&encoder);
+    jpeg_mem_dest(&encoder, &made, &size);
+    encoder.image_width = image.width;
+    encoder.image_height = image.height;
+    encoder.input_components = static_cast<int>(image.channels);
+    encoder.in_color_space = image.channels == 1 ? JCS_GRAYSCALE : JCS_EXT_RGB;
+    jpeg_set_defaults(&encoder);
+    jpeg_set_quality(&encoder, quality, TRUE);
+    encoder.dct_method = quality < kExactTransformQuality ? JDCT_IFAST : JDCT_ISLOW;
+    jpeg_start_compress(&encoder, TRUE);
+    for (std::size_t y = 0; y < image.height; ++y) {
+      auto* row = const_cast<JSAMPROW>(image.pixels + y * image.width * image.channels);
+      jpeg_write_scanlines(&encoder, &row, 1);
+    }
+    jpeg_finish_compress(&encoder);
+  });
+  // The library reports the buffer that it has grown only in this call.
+  if (!written && encoder.dest != nullptr && made != nullptr) encoder.dest->term_destination(&encoder);
+  jpeg_destroy_compress(&encoder);
+  const std::unique_ptr<unsigned char, void (*)(void*)> owner(made, std::free);
+  if (!written) return Error{ErrorCode::kInvalidArgument, "cannot be written as JPEG: " + written.error().message};
+  const auto file = std::as_bytes(std::span(made, size));
+  return std::vector(file.begin(), file.end());
 }
 
 Result<Image> cut_out(const ImageView& image, const std::array<double, 8>& corners) {

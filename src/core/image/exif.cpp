@@ -1,117 +1,80 @@
-// The orientation of a picture: where it is written, and how it is applied.
+// The metadata that matters, read by libexif: the orientation of an image, and the further images in its file.
 #include <algorithm>
-#include <optional>
+#include <cstdlib>
+#include <memory>
+#include <string>
 #include <string_view>
 
-#include <fmt/format.h>
+#include <libexif/exif-data.h>
 
 #include "core/base/check.h"
-#include "core/base/limits.h"
+#include "core/image/formats.h"
 #include "core/image/image.h"
+#include "core/image/jpeg_header.h"
 
 namespace tideline {
 namespace {
 
-constexpr std::string_view kExif("Exif\0\0", 6);
-constexpr unsigned kOrientationTag = 0x0112;
-constexpr unsigned kShort = 3;  // the type of 16 bits
-constexpr unsigned kLong = 4;   // ... of 32
-constexpr std::size_t kEntryBytes = 12;
+// libexif copies every value, and thousands of them may each claim the whole block. It skips what it cannot allocate, which
+// includes thumbnails and most maker notes. This leaves 128 entries for a directory, and 64 images for an index.
+constexpr ExifLong kExifAllocationMax = 1024;
+// CIPA DC-007, 5.2.3.3: for each image 16 bytes, of which the second four are its size.
+constexpr auto kMpEntryTag = static_cast<ExifTag>(0xb002);
+constexpr std::size_t kMpEntryBytes = 16, kMpSizeAt = 4;
 
-Error corrupt(std::string_view what) {
-  return Error{ErrorCode::kCorrupt,
-               fmt::format("damaged EXIF data: {}; remove 'orientation: exif' from the input section, or repair the file", what)};
-}
-
-// Whole numbers in the byte order of a TIFF header.
-class Tiff {
+// The first directory of a TIFF structure. What is unreadable is absent.
+class TiffDirectory {
  public:
-  Tiff(std::span<const std::byte> bytes, bool little) : bytes_(bytes), little_(little) {}
-  bool has(std::size_t at, std::size_t count) const { return at <= bytes_.size() && count <= bytes_.size() - at; }
-  // REQUIRES: has(at, count), count <= 4.
-  std::uint32_t number(std::size_t at, std::size_t count) const {
-    std::uint32_t value = 0;
-    for (std::size_t i = 0; i < count; ++i)
-      value |= static_cast<std::uint32_t>(bytes_[at + i]) << 8 * (little_ ? i : count - 1 - i);
-    return value;
+  explicit TiffDirectory(std::string_view tiff) : data_(nullptr, exif_data_unref) {
+    if (tiff.empty()) return;
+    const std::string block = std::string("Exif\0\0", 6).append(tiff);
+    ExifMem* const memory = exif_mem_new(
+        [](ExifLong size) { return size > kExifAllocationMax ? nullptr : std::calloc(size, 1); },
+        [](void* old, ExifLong size) { return size > kExifAllocationMax ? nullptr : std::realloc(old, size); }, std::free);
+    data_.reset(exif_data_new_mem(memory));
+    exif_mem_unref(memory);
+    if (!data_) return;
+    exif_data_unset_option(data_.get(), EXIF_DATA_OPTION_FOLLOW_SPECIFICATION);
+    exif_data_unset_option(data_.get(), EXIF_DATA_OPTION_IGNORE_UNKNOWN_TAGS);
+    exif_data_load_data(data_.get(), reinterpret_cast<const unsigned char*>(block.data()), static_cast<unsigned>(block.size()));
   }
+
+  // Null, or an entry with at least one value.
+  const ExifEntry* find(ExifTag tag) const {
+    const ExifEntry* const entry = data_ ? exif_content_get_entry(data_->ifd[EXIF_IFD_0], tag) : nullptr;
+    return entry != nullptr && entry->data != nullptr && entry->size > 0 ? entry : nullptr;
+  }
+  ExifByteOrder order() const { return exif_data_get_byte_order(data_.get()); }
 
  private:
-  std::span<const std::byte> bytes_;
-  bool little_;
+  std::unique_ptr<ExifData, void (*)(ExifData*)> data_;
 };
 
-Result<int> orientation_of(std::span<const std::byte> tiff) {
-  const auto starts_with = [&](std::string_view magic) {
-    return tiff.size() >= magic.size() && std::equal(magic.begin(), magic.end(), tiff.begin(),
-                                                     [](char a, std::byte b) { return static_cast<std::byte>(a) == b; });
-  };
-  const bool little = starts_with("II");
-  if (!little && !starts_with("MM")) return corrupt("its byte order is missing");
-  const Tiff reader(tiff, little);
-  if (!reader.has(0, 8) || reader.number(2, 2) != 42) return corrupt("its header is invalid");
-  const std::size_t directory = reader.number(4, 4);
-  if (directory < 8 || !reader.has(directory, 2)) return corrupt("its directory is out of bounds");
-  const std::size_t entries = reader.number(directory, 2);
-  if (entries > limits::kExifEntriesMax || !reader.has(directory + 2, entries * kEntryBytes))
-    return corrupt(fmt::format("its directory claims {} entries", entries));
-  for (std::size_t i = 0; i < entries; ++i) {
-    const std::size_t entry = directory + 2 + i * kEntryBytes;
-    if (reader.number(entry, 2) != kOrientationTag) continue;
-    const std::uint32_t type = reader.number(entry + 2, 2);
-    const std::uint32_t value = type == kShort || type == kLong ? reader.number(entry + 8, type == kShort ? 2 : 4) : 0;
-    // 0 stands for "undefined" on some phones; such pictures are shown as they are stored, by everybody.
-    return value >= 1 && value <= 8 ? static_cast<int>(value) : 1;
-  }
-  return 1;
-}
-
-// The EXIF data behind its name, if there is any before the picture's own data.
-std::optional<std::span<const std::byte>> find_exif(std::span<const std::byte> file) {
-  const auto at = [&](std::size_t i) { return static_cast<unsigned>(file[i]); };
-  std::size_t i = 2;
-  while (i + 4 <= file.size() && at(i) == 0xff) {
-    const unsigned marker = at(i + 1);
-    if (marker == 0xff) {
-      ++i;  // padding
-      continue;
-    }
-    if (marker == 0xda || marker == 0xd9) break;
-    const std::size_t length = at(i + 2) << 8 | at(i + 3);
-    if (length < 2 || length > file.size() - i - 2) break;
-    const std::span<const std::byte> segment = file.subspan(i + 4, length - 2);
-    const bool is_exif = marker == 0xe1 && segment.size() >= kExif.size() &&
-                         std::equal(kExif.begin(), kExif.end(), segment.begin(),
-                                    [](char a, std::byte b) { return static_cast<std::byte>(a) == b; });
-    if (is_exif) return segment.subspan(kExif.size());
-    i += 2 + length;
-  }
-  return std::nullopt;
-}
-
-// The same of a PNG, whose chunk eXIf may also stand behind the picture.
-std::optional<std::span<const std::byte>> find_png_exif(std::span<const std::byte> file) {
-  constexpr std::size_t kSignatureBytes = 8, kLengthBytes = 4, kTypeBytes = 4, kCheckBytes = 4;
-  constexpr std::uint32_t kExifChunk = 0x65584966;
-  const Tiff reader(file, false);
-  for (std::size_t at = kSignatureBytes; reader.has(at, kLengthBytes + kTypeBytes + kCheckBytes);) {
-    const std::size_t length = reader.number(at, kLengthBytes);
-    const std::size_t start = at + kLengthBytes + kTypeBytes;
-    if (!reader.has(start, length)) break;
-    if (reader.number(at + kLengthBytes, kTypeBytes) == kExifChunk) return file.subspan(start, length);
-    at = start + length + kCheckBytes;
-  }
-  return std::nullopt;
+int orientation_in(std::string_view tiff) {
+  const TiffDirectory directory(tiff);
+  const ExifEntry* const entry = directory.find(EXIF_TAG_ORIENTATION);
+  ExifLong value = 0;
+  if (entry != nullptr && entry->format == EXIF_FORMAT_SHORT) value = exif_get_short(entry->data, directory.order());
+  if (entry != nullptr && entry->format == EXIF_FORMAT_LONG) value = exif_get_long(entry->data, directory.order());
+  // Some phones write 0 for "undefined". Viewers show such an image as it is stored.
+  return value >= 1 && value <= 8 ? static_cast<int>(value) : 1;
 }
 
 }  // namespace
 
 Result<int> exif_orientation(std::span<const std::byte> file) {
-  const ImageFormat format = image_format(file);
-  if (format == ImageFormat::kUnknown) return 1;
-  const auto exif = format == ImageFormat::kPng ? find_png_exif(file) : find_exif(file);
-  if (!exif) return 1;
-  return orientation_of(*exif);
+  if (image_format(file) == ImageFormat::kPng) return orientation_in(image::png_exif(image::as_text(file)));
+  const auto header = read_jpeg_header(image::as_text(file));
+  return header ? orientation_in(header->exif) : 1;
+}
+
+std::vector<std::size_t> further_image_sizes(const JpegHeader& header) {
+  const TiffDirectory directory(header.mpf);
+  const ExifEntry* const index = directory.find(kMpEntryTag);
+  std::vector<std::size_t> sizes;
+  for (std::size_t at = kMpEntryBytes; index != nullptr && at + kMpEntryBytes <= index->size; at += kMpEntryBytes)
+    sizes.push_back(exif_get_long(index->data + at + kMpSizeAt, directory.order()));
+  return sizes;
 }
 
 Image orient_image(Image image, int orientation) {

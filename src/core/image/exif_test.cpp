@@ -1,5 +1,5 @@
 // Goal: the orientation that a JPEG's EXIF data says, and no other; applied as the standard's picture of the eight shows it.
-// Method: EXIF data written here in both byte orders, damaged in every way that the reader checks; the eight orientations of a
+// Method: EXIF data written here in both byte orders, whole and damaged; the eight orientations of a
 // picture of six pixels by hand.
 #include <gtest/gtest.h>
 #include <turbojpeg.h>
@@ -99,6 +99,11 @@ TEST(Exif, BothByteOrdersAndEveryOrientation) {
   const std::string xmp = "http://ns.adobe.com/xap/1.0/";
   EXPECT_EQ(*read(with(Exif{.orientation = 8}.tiff(), segment(0xe1, Bytes8(xmp.begin(), xmp.end())))), 8);
   EXPECT_EQ(*read(with(Exif{.orientation = 8}.tiff(), {0xff})), 8);
+  // Behind padding.
+  Bytes8 padded = segment(0xfe, {});
+  append(padded, {0, 0});
+  EXPECT_EQ(*read(with(Exif{.orientation = 8}.tiff(), padded)), 8);
+  EXPECT_EQ(*read(with(Exif{.type = 4}.tiff())), 6);
 }
 
 TEST(Exif, WithoutItAPictureIsAsItIsStored) {
@@ -125,9 +130,10 @@ TEST(Exif, OfAPngStandInAChunk) {
   const Bytes8 signature{0x89, 'P', 'N', 'G', '\r', '\n', 0x1a, '\n'};
   for (const bool is_before : {true, false}) {
     Bytes8 file = signature;
-    append(file, chunk("IHDR", Bytes8(13, 1)));
-    if (!is_before) append(file, chunk("IDAT", Bytes8(100, 7)));
+    append(file, chunk("IHDR", {0, 0, 0, 1, 0, 0, 0, 1, 8, 2, 0, 0, 0}));
+    for (int i = 0; i < (is_before ? 0 : 2); ++i) append(file, chunk("IDAT", Bytes8(100, 7)));
     append(file, chunk("eXIf", Exif{.little = is_before, .orientation = 6}.tiff()));
+    if (is_before) append(file, chunk("IDAT", Bytes8(100, 7)));
     append(file, chunk("IEND", {}));
     EXPECT_EQ(*read(file), 6) << is_before;
     for (std::size_t size = 0; size < file.size(); ++size) (void)read(Bytes8(file.begin(), file.begin() + size));
@@ -144,14 +150,12 @@ TEST(Exif, AnOrientationThatIsNoneTurnsNothing) {
   EXPECT_EQ(*read(with(Exif{.type = 2}.tiff())), 1);
 }
 
-TEST(Exif, WhatContradictsItselfIsRefused) {
-  for (const Exif& bad : {Exif{.order = "IM"}, Exif{.magic = 43}, Exif{.offset = 7}, Exif{.offset = 0xfffffff0},
-                          Exif{.offset = 1000}, Exif{.entries = 3}, Exif{.entries = 0xffff}}) {
-    const auto found = read(with(bad.tiff()));
-    ASSERT_FALSE(found);
-    EXPECT_EQ(found.error().code, ErrorCode::kCorrupt);
-    EXPECT_NE(found.error().message.find("EXIF"), std::string::npos);
-  }
+TEST(Exif, WhatIsUnreadableTurnsNothing) {
+  for (const Exif& bad : {Exif{.order = "IM"}, Exif{.magic = 43}, Exif{.offset = 0xfffffff0}, Exif{.offset = 1000},
+                          Exif{.count = 0}, Exif{.count = 0xffffffff}})
+    EXPECT_EQ(*read(with(bad.tiff())), 1);
+  for (const Bytes8& blank : {Bytes8(), Bytes8(200, 0)}) EXPECT_EQ(*read(with(blank)), 1);
+  EXPECT_EQ(*read(with(Exif{.entries = 0xffff}.tiff())), 6) << "the entries that are there count";
   // Cut anywhere it says something or nothing, and reads nothing behind its end.
   const Bytes8 tiff = Exif{}.tiff();
   for (std::size_t size = 0; size < tiff.size(); ++size) (void)read(with(Bytes8(tiff.begin(), tiff.begin() + size)));

@@ -109,6 +109,18 @@ ErrorCode code_of(const std::string& file) {
   return image ? ErrorCode::kInternal : image.error().code;
 }
 
+std::string pixels_of(const std::string& file) {
+  const auto image = decode_image(as_span(file), PixelOrder::kRgb);
+  EXPECT_TRUE(image) << image.error().message;
+  return image ? std::string(reinterpret_cast<const char*>(pixels(*image)), image->pixels.size()) : "";
+}
+
+std::string noise_jpeg() {
+  std::vector<unsigned char> noise(3 * 64 * 64);
+  for (std::size_t i = 0; i < noise.size(); ++i) noise[i] = static_cast<unsigned char>(i * i % 251);
+  return jpeg_of(noise, 64, 64, TJPF_RGB, TJSAMP_420);
+}
+
 TEST(Jpeg, DecodesTheRealPhotographs) {
   for (const std::string name : {"china", "flower"}) {
     const std::string file = photo(name);
@@ -170,7 +182,7 @@ TEST(Jpeg, PrintersColoursBecomeRgb) {
 }
 
 // 32x32, red on the left and blue on the right, written by libjpeg with sampling factors 2x2, 2x1 and 1x2: a combination without
-// a name, for which the library's header call fails.
+// a name.
 TEST(Jpeg, RareSubsamplingIsRead) {
   constexpr std::string_view kHex =
       "ffd8ffdb0043000302020302020303030304030304050805050404050a070706080c0a0c0c0b0a0b0b0d0e12100d0e110e0b0b1016101113"
@@ -194,6 +206,8 @@ TEST(Jpeg, RareSubsamplingIsRead) {
 TEST(Format, OtherPicturesAreNamed) {
   const auto message = [](std::string_view file) { return image_info(std::as_bytes(std::span(file))).error().message; };
   EXPECT_NE(message("RIFF....WEBPVP8 ").find("a WebP image: save it as JPEG or PNG"), std::string::npos);
+  EXPECT_THAT(message(std::string_view("BM6\0\1\0\0\0\0\0006\0\0\0", 14)), testing::HasSubstr("a BMP image: save it"));
+  EXPECT_EQ(message("BMI,weight,height\n"), "the file is neither JPEG nor PNG");
   EXPECT_NE(message("version https://git-lfs.github.com/spec/v1\n").find("git lfs pull"), std::string::npos);
 }
 
@@ -233,7 +247,36 @@ TEST(Jpeg, AMissingEndMarkerIsTolerated) {
   for (std::size_t i = 0; i < ramp.size(); ++i) ramp[i] = static_cast<unsigned char>(i * i % 251);
   const std::string progressive = jpeg_of(ramp, 64, 64, TJPF_GRAY, TJSAMP_GRAY, TJFLAG_PROGRESSIVE);
   ASSERT_TRUE(decode_image(as_span(progressive), PixelOrder::kGrey));
-  EXPECT_EQ(code_of(progressive.substr(0, progressive.size() - 2)), ErrorCode::kCorrupt);
+  EXPECT_EQ(code_of(progressive.substr(0, progressive.rfind("\xff\xc4"))), ErrorCode::kCorrupt);
+  EXPECT_EQ(pixels_of(progressive.substr(0, progressive.size() - 2)), pixels_of(progressive));
+}
+
+TEST(Jpeg, WarningsAboutTheHeaderCostNothingAndHideNothing) {
+  const std::string file = noise_jpeg(), whole = pixels_of(file);
+  const std::size_t scan = file.find("\xff\xda");
+  for (const std::string& odd :
+       {std::string(file).replace(scan + 11, 3, 3, '\0'),  // unused bytes, as Samsung phones leave them
+        std::string(file).insert(scan, 2, '\0'), std::string(file).replace(file.find("JFIF") + 5, 1, "\3")}) {
+    EXPECT_EQ(pixels_of(odd), whole);
+    for (const std::size_t size : {scan + 5, scan + 16, file.size() / 2, file.size() - 20})
+      EXPECT_EQ(code_of(odd.substr(0, size)), ErrorCode::kCorrupt) << size;
+  }
+}
+
+TEST(Jpeg, FillerMayFollowThePixelsButNotReplaceThem) {
+  const std::string file = noise_jpeg(), open = file.substr(0, file.size() - 2), zeros(100'000, '\0');
+  for (const std::string& tail : {zeros, zeros + "\xff\xd9", std::string("\r\n--frame\r\nContent-Type: image/jpeg\r\n\r\n")})
+    EXPECT_EQ(pixels_of(open + tail), pixels_of(file));
+  for (const std::string& tail : {zeros, zeros + "\xff\xd9"})
+    EXPECT_EQ(code_of(file.substr(0, file.size() / 2) + tail), ErrorCode::kCorrupt);
+}
+
+// A motion photo has a video there.
+TEST(Jpeg, WhatFollowsTheEndMarkerIsNotRead) {
+  std::string file = photo("flower");
+  const std::string whole = pixels_of(file);
+  for (int i = 0; i < 10'000; ++i) file += "\xff\xda";
+  EXPECT_EQ(pixels_of(file), whole);
 }
 
 TEST(Jpeg, HugeSizesAreRefusedFromTheHeader) {
@@ -261,7 +304,7 @@ TEST(Image, DecodingStaysWithinTheMemoryLimit) {
   EXPECT_THAT(message(baseline, 1), testing::HasSubstr("12000x8000 pixels needs 288 MB, but the memory limit"));
   EXPECT_THAT(message(baseline, 8), testing::Not(testing::HasSubstr("but the memory limit")));
   EXPECT_THAT(message(progressive, 8), testing::HasSubstr("but the memory limit"));
-  EXPECT_THAT(message(PngWriter(5000, 5000, 8, 2).finish(""), 1), testing::HasSubstr("but the memory limit"));
+  EXPECT_THAT(message(PngWriter(10000, 9000, 8, 2).finish(""), 1), testing::HasSubstr("but the memory limit"));
   set_memory_ceiling(0);
   // It fits once another picture has gone.
   auto other = claim_memory(memory_share_bytes() / 2);
@@ -277,8 +320,9 @@ TEST(Jpeg, EndlessScansAreRefused) {
   ASSERT_TRUE(decode_image(as_span(file), PixelOrder::kGrey));
   const std::size_t first = file.find("\xff\xda");
   const std::size_t second = file.find("\xff\xda", first + 2);
-  const std::string scan = file.substr(first, second - first);
-  for (int i = 0; i < 200; ++i) file.insert(second, scan);
+  std::string scan = file.substr(first, second - first);
+  scan[9] = 0;  // all bits at once, which a file may repeat without a warning
+  for (int i = 0; i < 200; ++i) file.insert(first, scan);
   const auto image = decode_image(as_span(file), PixelOrder::kGrey);
   ASSERT_FALSE(image);
   EXPECT_EQ(image.error().code, ErrorCode::kInvalidArgument);
@@ -316,6 +360,17 @@ TEST(Png, AlphaIsDroppedGreyIsSpreadAndSixteenBitsBecomeEight) {
   EXPECT_EQ(pixels(*deep)[0], 0x42);
 }
 
+TEST(Png, ColourBecomesLumaAndMetadataHasNoEffect) {
+  const auto grey = [](int depth, const std::string& row) {
+    PngWriter writer(1, 1, depth, 2);
+    writer.add("gAMA", PngWriter::big_endian(20'000));
+    writer.add("iCCP", "no profile");
+    return pixels(decode_image(as_span(writer.finish('\0' + row)), PixelOrder::kGrey).value())[0];
+  };
+  EXPECT_EQ(grey(8, "\xc8\x64\x32"), 124);
+  EXPECT_EQ(grey(16, "\xc8\xff\x64\xff\x32\xff"), 125);
+}
+
 TEST(Png, DamageIsFound) {
   const std::string file = rgb_png(31, 17);
   for (std::size_t size = 0; size < file.size(); size += 13)
@@ -332,7 +387,7 @@ TEST(Png, DamageIsFound) {
 
 TEST(Png, HugeSizesAreRefusedFromTheHeader) {
   EXPECT_EQ(code_of(PngWriter(100'000, 100'000, 8, 2).finish("")), ErrorCode::kInvalidArgument);
-  EXPECT_EQ(code_of(PngWriter(0xffffffffu, 0xffffffffu, 16, 6).finish("")), ErrorCode::kInvalidArgument);
+  EXPECT_EQ(code_of(PngWriter(0x7fffffffu, 0x7fffffffu, 16, 6).finish("")), ErrorCode::kInvalidArgument);
   EXPECT_EQ(code_of(PngWriter(0, 5, 8, 2).finish("")), ErrorCode::kCorrupt);
 }
 
@@ -362,7 +417,7 @@ TEST(Png, InflatingBeyondThePromisedSizeIsRefused) {
     }
     code(0, 7);  // the end
     while (count != 0) bit(0);
-    return zlib + "sum.";  // stb does not look at it, but must find it
+    return zlib + "sum.";  // the checksum, which is ignored
   };
   const auto png = [&](std::size_t matches) {
     PngWriter writer(2, 2, 8, 2);

@@ -319,10 +319,7 @@ class BatchStep {
 
 Result<int> applied_orientation(const InputSection& section, std::span<const std::byte> file) {
   if (section.orientation == Orientation::kAsStored) return 1;
-  Result<int> orientation = exif_orientation(file);
-  // Viewers show such a file as it is stored.
-  if (!orientation && section.orientation == Orientation::kAuto) return 1;
-  return orientation;
+  return exif_orientation(file);
 }
 
 PictureFrame picture_frame(const InputSection& section, std::uint32_t width, std::uint32_t height) {

@@ -78,7 +78,7 @@ TEST(InputSteps, ExifAppliesUnlessItIsSwitchedOff) {
   EXPECT_EQ(height_with(", orientation: none"), 8);
   file[12] = 'X';  // the byte order
   EXPECT_EQ(height_with(""), 8);
-  EXPECT_EQ(height_with(", orientation: exif"), 0);
+  EXPECT_EQ(height_with(", orientation: exif"), 8);
 }
 
 // The hashes in stored plans and profiles are made of this text.

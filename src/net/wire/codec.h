@@ -36,8 +36,6 @@ T load_le(const std::byte* from) {
 
 // Only 0x20..0x7e.
 bool is_printable(std::string_view text);
-// crc32c() without the processor's instruction: for processors that have none, and for the test that both agree.
-std::uint32_t crc32c_by_table(std::span<const std::byte> bytes, std::uint32_t seed);
 
 class Writer {
  public:

@@ -608,13 +608,21 @@ TEST(Crc32c, KnownValues) {
   EXPECT_EQ(crc32c(std::as_bytes(std::span(digits))), 0xe3069283u);
 }
 
-TEST(Crc32c, TableAndInstructionAgreeAndPiecesJoin) {
+TEST(Crc32c, EqualsTheDefinitionAndPiecesJoin) {
+  const auto bit_by_bit = [](const std::string& text) {
+    std::uint32_t crc = ~0U;
+    for (const char c : text) {
+      crc ^= static_cast<unsigned char>(c);
+      for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ ((crc & 1) != 0 ? 0x82f63b78 : 0);
+    }
+    return ~crc;
+  };
   Samples samples(1);
   for (int i = 0; i < 200; ++i) {
     const std::string text = samples.text(300);
     const auto bytes = std::as_bytes(std::span(text));
     const auto cut = static_cast<std::size_t>(samples.number(bytes.size()));
-    EXPECT_EQ(crc32c(bytes), crc32c_by_table(bytes, 0));
+    EXPECT_EQ(crc32c(bytes), bit_by_bit(text));
     EXPECT_EQ(crc32c(bytes), crc32c(bytes.subspan(cut), crc32c(bytes.first(cut))));
   }
 }

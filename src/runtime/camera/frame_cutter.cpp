@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/units.h"
+#include "core/image/jpeg_header.h"
 #include "core/tensor/npy.h"
 
 namespace tideline::camera {
@@ -139,6 +140,11 @@ std::optional<FrameCutter::Cut> FrameCutter::next() {
       continue;
     }
     if (!*end) return std::nullopt;
+    if (kind_ == Kind::kJpeg && is_further_image(**end)) {
+      trailer_ = kTrailerMax;
+      drop(**end);
+      continue;
+    }
     if (is_doubted_ && kind_ == Kind::kJpeg) {
       const auto is_inner = is_thumbnail(**end);
       if (!is_inner && !is_quiet_) return std::nullopt;
@@ -151,6 +157,9 @@ std::optional<FrameCutter::Cut> FrameCutter::next() {
     // Where the end of one is missing, the start of the next may be, too.
     is_doubted_ = kind_ == Kind::kJpeg && number_at(cut.frame, cut.frame.size() - 1) != kJpegEnd;
     is_said_ = false;
+    further_images_.clear();
+    if (kind_ == Kind::kJpeg)
+      if (const auto header = read_jpeg_header(cut.frame)) further_images_ = further_image_sizes(*header);
     text_ = 0;
     trailer_ = kind_ == Kind::kJpeg && !is_doubted_ ? kTrailerMax : 0;
     drop(**end);
@@ -304,6 +313,15 @@ Result<std::optional<std::size_t>> FrameCutter::end_of_npy() {
     if (!is_quiet_) return std::optional<std::size_t>();
   }
   return std::optional(at_);
+}
+
+// Editors remove the further images and keep the list, so the size must match. It may include padding.
+bool FrameCutter::is_further_image(std::size_t end) {
+  const auto listed =
+      std::ranges::find_if(further_images_, [&](std::size_t size) { return size >= end && size - end <= kTrailerMax; });
+  if (listed == further_images_.end()) return false;
+  further_images_.erase(listed);
+  return true;
 }
 
 std::optional<bool> FrameCutter::is_thumbnail(std::size_t end) const {

@@ -1,7 +1,8 @@
 // FrameCutter: frames out of a stream of bytes: JPEG after JPEG and PNG after PNG, as `ffmpeg -f image2pipe` writes them, and
 // .npy after .npy, in any order. Each says itself where it ends; between them there may be zeros and text, as cameras that fill
 // their buffers and multipart streams have them, and behind a JPEG a short trailer of any bytes. It is the one scanner for Motion
-// JPEG, snapshots, commands and standard input.
+// JPEG, snapshots, commands and standard input. One file is one frame: the further images that a JPEG lists, such as a gain map,
+// are dropped.
 //
 // A frame is cut by its structure and not looked into: whether it is a picture its reader finds out, also of a JPEG that lacks
 // its end marker. Damage ends nothing: the cutter says so and goes on at the next start of a frame, so that what is wrong in one
@@ -17,6 +18,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "core/base/result.h"
 
@@ -58,6 +60,8 @@ class FrameCutter {
   std::optional<std::size_t> next_start(std::size_t end);
   // Whether that picture stands in the head of another, which was damaged; nothing: only more bytes can tell.
   std::optional<bool> is_thumbnail(std::size_t end) const;
+  // Whether the last frame lists that JPEG as a part of its file.
+  bool is_further_image(std::size_t end);
   void drop(std::size_t bytes);
   // The frame is none. What lies in it is looked through for others.
   void give_up();
@@ -85,6 +89,8 @@ class FrameCutter {
   std::size_t trailer_ = 0;   // so many other bytes may still follow the last frame
   std::size_t tried_ = 0;     // so far frames that were none have been read
   int tries_ = 0;             // how many of them
+  // The sizes of the images that the last frame lists, and that have not come yet.
+  std::vector<std::size_t> further_images_;
 };
 
 }  // namespace tideline::camera

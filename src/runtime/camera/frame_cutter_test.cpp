@@ -167,6 +167,22 @@ TEST(FrameCutter, DamageCostsOneFrameAndItsNeighbour) {
   }
 }
 
+// An index of the Multi-Picture Format that lists one further image.
+std::string listing(const std::string& file, std::size_t size) {
+  using namespace std::string_literals;
+  const std::string index = "MPF\0MM\0*\0\0\0\x08\0\x01\xb0\x02\0\x07\0\0\0\x20\0\0\0\x1a"s + std::string(4 + 16 + 6, '\0') +
+                            static_cast<char>(size >> 8) + static_cast<char>(size & 0xff) + std::string(8, '\0');
+  return file.substr(0, 2) + "\xff\xe2\0"s + static_cast<char>(index.size() + 2) + index + file.substr(2);
+}
+
+TEST(FrameCutter, TheFurtherImagesOfAFileAreNoFrames) {
+  const std::string gain_map = jpeg(8, 1), photo = listing(jpeg(64, 2), gain_map.size());
+  for (const std::size_t piece : {1, 100'000}) {
+    EXPECT_EQ(cut(photo + gain_map + photo + gain_map + gain_map, piece), (std::vector{photo, photo, gain_map}));
+    EXPECT_EQ(cut(photo + photo + gain_map, piece), (std::vector{photo, photo})) << "an editor has removed the first one's";
+  }
+}
+
 TEST(FrameCutter, ATrailerBehindAJpegIsNoDamage) {
   const std::vector<std::string> frames{jpeg(40, 1), with_thumbnail(jpeg(16, 3)), jpeg(8, 2)};
   for (const std::string& trailer :
