@@ -292,13 +292,17 @@ class Local(ServeTest):
         self.assertGreater(scores[0], scores[1])
         self.assertIn(f'"label": "{"abcde"[classes[0]]}"', json.dumps(posted["result"]))
         form = b'--b\r\nContent-Disposition: form-data; name="image"; filename="a.jpg"\r\n\r\n' + photo + b"\r\n--b--\r\n"
-        encoded = {"inputs": [tensor("x", "BYTES", [1], data=[base64.b64encode(photo).decode()])]}
+        encoded = {"inputs": [tensor("x", "BYTES", [1], data=[base64.encodebytes(photo).decode()])]}
         for body, headers in ((photo, {}), (form, {"Content-Type": "multipart/form-data; boundary=b"}), (encoded, {})):
             self.assertEqual(self.server.ask(path, body, headers).json(), posted)
         result = self.client.infer("net", inputs_of({"x": np.array([photo], object)}))
         self.assertEqual(result.as_numpy(posted["outputs"][1]["name"]).ravel().tolist(), classes)
         for model, body in (("net", photo[:100]), ("net", b"text"), ("pair", photo)):
             self.assertEqual(self.server.ask(f"/v2/models/{model}/infer", body, {"Content-Type": "image/jpeg"}).status, 400)
+        for headers in ({}, {"Content-Type": "image/webp"}):
+            reply = self.server.ask(path, b"RIFF\0\0\0\0WEBPVP8 ", headers)
+            self.assertEqual(reply.status, 400)
+            self.assertIn("it is a WebP image: save it as JPEG or PNG", reply.json()["error"])
 
     def test_bad_requests(self):
         def one(*arguments, **members):

@@ -8,6 +8,7 @@
 
 #include "control/lifecycle/reach_nodes.h"
 #include "core/base/error_kinds.h"
+#include "core/base/file_text.h"
 #include "core/base/limits.h"
 #include "core/base/refusals.h"
 #include "core/base/text.h"
@@ -58,7 +59,7 @@ bool has_media_type(const http::Request& request, std::string_view prefix) {
 }
 
 // The image or sound that was posted as the body, or as the only file of a form. Nothing: the body is a request of the protocol.
-Result<std::optional<std::string_view>> posted_image(const http::Request& request, std::string_view body) {
+Result<std::optional<std::string_view>> posted_image(const http::Request& request, std::string_view body, bool takes_files) {
   if (has_media_type(request, "multipart/form-data")) {
     const auto parts = http::parse_form(request.header("content-type"), body);
     if (!parts) return parts.error();
@@ -68,7 +69,8 @@ Result<std::optional<std::string_view>> posted_image(const http::Request& reques
   // curl and many libraries send a file without its type.
   const std::span<const std::byte> bytes = std::as_bytes(std::span(body));
   const bool looks_like_file =
-      request.header(kserve::kHeaderLength).empty() && (image_format(bytes) != ImageFormat::kUnknown || is_wav(bytes));
+      request.header(kserve::kHeaderLength).empty() &&
+      (image_format(bytes) != ImageFormat::kUnknown || is_wav(bytes) || (takes_files && !known_content(body).empty()));
   return has_media_type(request, "image/") || has_media_type(request, "audio/") || looks_like_file ? std::optional(body)
                                                                                                    : std::nullopt;
 }
@@ -364,7 +366,7 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
 Result<kserve::InferRequest> ServedModel::decode(const Loaded& loaded, const http::Request& request, std::string_view body) {
   const std::string_view header_length = request.header(kserve::kHeaderLength);
   if (header_length == "0" && loaded.tensors) return kserve::raw_infer_request(body, loaded.tensors->inputs);
-  TIDELINE_TRY(const std::optional<std::string_view> image, posted_image(request, body));
+  TIDELINE_TRY(const std::optional<std::string_view> image, posted_image(request, body, static_cast<bool>(loaded.images)));
   if (!image) return kserve::parse_infer_request(body, header_length);
   if (!loaded.images)
     return bad_request(
@@ -398,9 +400,7 @@ Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferReque
   const std::optional<std::size_t> image = deployment.image_input();
   if (image) {
     const Buffer& file = inputs[*image].data;
-    if (file.size() > limits::kImageFileBytesMax || image_format(file.span()) == ImageFormat::kUnknown)
-      return bad_request(
-          fmt::format("the image must be a JPEG or PNG file of at most {}", format_bytes(limits::kImageFileBytesMax)));
+    if (const auto info = image_info(file.span()); !info) return bad_request(info.error().message);
     TIDELINE_TRY(std::vector<Tensor> packed, deployment.read_bytes({reinterpret_cast<const char*>(file.data()), file.size()}));
     inputs[*image] = std::move(packed[*image]);
   }

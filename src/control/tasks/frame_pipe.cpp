@@ -1,5 +1,6 @@
 #include "control/tasks/frame_pipe.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <system_error>
@@ -9,8 +10,10 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "core/base/file_text.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
+#include "core/image/image.h"
 #include "core/platform/wall_time.h"
 
 namespace tideline::fleet {
@@ -124,7 +127,9 @@ void FramePipe::take_all(camera::FrameCutter& cutter) {
 void FramePipe::read() {
   std::optional<camera::FrameCutter> cutter(std::in_place, limits::kImageFileBytesMax);
   std::string piece(65'536, '\0');
-  bool has_ended = false, has_come = false;
+  constexpr std::size_t kSignatureBytes = 16;
+  std::string signature;
+  bool has_ended = false;
   while (!has_ended) {
     {
       const std::lock_guard lock(mutex_);
@@ -136,7 +141,7 @@ void FramePipe::read() {
     if (got < 0 && (errno == EINTR || errno == EAGAIN)) continue;
     if (got < 0) return end(fmt::format("cannot read frames: {}", std::strerror(errno)));
     has_ended = got == 0 && !is_quiet;
-    has_come = has_come || got > 0;
+    signature.append(piece, 0, std::min(static_cast<std::size_t>(got), kSignatureBytes - signature.size()));
     try {
       cutter->add({piece.data(), static_cast<std::size_t>(got)});
       if (is_quiet) cutter->pause();
@@ -148,7 +153,10 @@ void FramePipe::read() {
       bad("out of memory");
     }
   }
-  end(has_come && counts().read == 0 ? "expected a JPEG, a PNG or an .npy array, and none has arrived" : "");
+  if (signature.empty() || counts().read > 0) return end("");
+  const bool is_read_format =
+      image_format(std::as_bytes(std::span(signature))) != ImageFormat::kUnknown || signature.starts_with("\x93NUMPY");
+  end("expected a JPEG, a PNG or an .npy array, and none has arrived" + (is_read_format ? "" : mistaken_for(signature)));
 }
 
 }  // namespace tideline::fleet

@@ -22,7 +22,7 @@ constexpr std::string_view kZip = "PK\x03\x04";
 constexpr std::string_view kUnpack = "a compressed file: unpack it first";
 constexpr std::string_view kPicture = "an image";
 
-constexpr std::array<Content, 28> kContents{
+constexpr std::array<Content, 30> kContents{
     {{0, "version https://git-lfs.github.com/spec/", "a Git LFS pointer: run `git lfs pull`"},
      {0, "\x1f\x8b"sv, "a gzip file: unpack it with gunzip"},
      {0, "\x28\xb5\x2f\xfd"sv, kUnpack},
@@ -49,6 +49,8 @@ constexpr std::array<Content, 28> kContents{
      {0, "TLPW\x01\0"sv, "a weights file for `tideline node --private-models`"},
      {0, "GGUF"sv, "a GGUF model"},
      {0, "SQLite format 3"sv, "an SQLite database"},
+     {4, "JXL \r\n\x87\n"sv, "a JPEG XL image: save it as JPEG or PNG"},
+     {4, "jP  \r\n\x87\n"sv, "a JPEG 2000 image: save it as JPEG or PNG"},
      {0, "II*\0"sv, "a TIFF image: save it as JPEG or PNG"},
      {0, "MM\0*"sv, "a TIFF image: save it as JPEG or PNG"}}};
 
@@ -99,6 +101,9 @@ std::string_view known_content(std::string_view bytes) {
   if (bytes.starts_with(kZip)) return zip_content(bytes);
   for (const Content& content : kContents)
     if (bytes.size() > content.at && bytes.substr(content.at).starts_with(content.magic)) return content.what;
+  // Text may begin with these letters too, but has no zero bytes after the size.
+  if (bytes.size() > 10 && bytes.starts_with("BM") && bytes.substr(6, 4) == "\0\0\0\0"sv)
+    return "a BMP image: save it as JPEG or PNG";
   if (begins_with_markup(bytes)) return "a web page: download the file itself, not the page that shows it";
   // A length of eight bytes, and a header in JSON.
   if (bytes.size() > 9 && bytes[8] == '{' && bytes.substr(3, 5) == "\0\0\0\0\0"sv) return "a file of weights (safetensors)";

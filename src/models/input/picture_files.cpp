@@ -31,11 +31,12 @@ PictureFiles pick_pictures(const std::string& folder, std::span<const std::strin
   PictureFiles files;
   for (const std::string& name : names) {
     const std::string begin = first_bytes(fmt::format("{}/{}", folder, name), kMagicBytes);
-    if (image_format(std::as_bytes(std::span(begin))) != ImageFormat::kUnknown)
+    const auto bytes = std::as_bytes(std::span(begin));
+    if (image_format(bytes) != ImageFormat::kUnknown)
       files.pictures.push_back(name);
     else
       files.left_out.push_back({.name = name,
-                                .why = begin.empty() ? "the file is empty or cannot be read" : "neither JPEG nor PNG",
+                                .why = begin.empty() ? "the file is empty or cannot be read" : image_info(bytes).error().message,
                                 .is_picture = is_called_picture(name)});
   }
   return files;

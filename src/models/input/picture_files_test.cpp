@@ -24,13 +24,14 @@ TEST(PictureFiles, AreKnownByTheirFirstBytes) {
   put("a.jfif", "\xff\xd8\xff\xe0");
   put("b", "\x89PNG\r\n\x1a\n");
   put("c.jpg", "");
-  put("d.PNG", "RIFF....WEBP");
+  put("d.PNG", "RIFF....WEBPVP8 ");
   put("e.txt", "x");
   const std::vector<std::string> names{"a.jfif", "b", "c.jpg", "d.PNG", "e.txt"};
   const PictureFiles files = pick_pictures(folder.path(), names);
   EXPECT_THAT(files.pictures, ElementsAre("a.jfif", "b"));
   EXPECT_THAT(left_out_note(5, files.left_out),
-              "3 of 5 files were left out: 'c.jpg' (the file is empty or cannot be read), 'd.PNG' (neither JPEG nor PNG); "
+              "3 of 5 files were left out: 'c.jpg' (the file is empty or cannot be read), 'd.PNG' (the file is neither JPEG nor "
+              "PNG; it is a WebP image: save it as JPEG or PNG); "
               "'e.txt' is not an image");
 }
 

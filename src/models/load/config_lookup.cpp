@@ -274,7 +274,14 @@ std::string first_image(const std::string& input) {
   const auto is_own_array = [](const std::string& name) { return name.ends_with(".npy") && name.find('/') == std::string::npos; };
   if (std::ranges::any_of(names, is_own_array)) return {};
   const PictureFiles found = pick_pictures(folder, names);
-  return found.pictures.empty() ? std::string() : (fs::path(folder) / found.pictures.front()).string();
+  if (!found.pictures.empty()) return (fs::path(folder) / found.pictures.front()).string();
+  // Images in another format count too, so that the decoder names it. Beside other inputs they are illustrations.
+  const auto is_other_input = [](const std::string& name) {
+    return name.ends_with(".npy") || lower_case(name).ends_with(".wav");
+  };
+  const auto other = std::ranges::find_if(found.left_out, &LeftOut::is_picture);
+  if (other == found.left_out.end() || std::ranges::any_of(names, is_other_input)) return {};
+  return (fs::path(folder) / other->name).string();
 }
 
 ConfigLookup find_repository_config(const std::string& repository, const std::string& model) {
