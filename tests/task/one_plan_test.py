@@ -138,6 +138,12 @@ class OnePlan(Case):
         (self.folder / "tree/a/phone.heic").write_text("an image in another format")
         report = self.tideline("run net.onnx --input tree -q -o json", exit_code=3).json()
         self.assertEqual((report["requests"], [one["file"] for one in report["unread"]]), (23, ["tree/a/phone.heic"]))
+        (self.folder / "phone").mkdir()
+        (self.folder / "phone/a.heic").write_bytes(b"\0\0\0\x18ftypheic\0\0\0\0")
+        for source in ("phone", "phone/a.heic"):
+            refusal = self.tideline(f"run net.onnx --input {source}", exit_code=3).stderr
+            self.assertIn("neither JPEG nor PNG; it is a HEIC image: save it as JPEG or PNG", refusal)
+            self.assertNotIn("is not used", refusal)
 
     def test_a_constant_follows_the_request(self):
         self.model("text", "(float[n,length] ids, float[n,length] kinds) => (float[n,m] y) { y = Concat<axis=1>(ids, kinds) }")

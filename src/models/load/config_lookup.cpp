@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/characters.h"
 #include "core/base/first_release.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
