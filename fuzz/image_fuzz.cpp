@@ -46,7 +46,7 @@ extern "C" std::size_t LLVMFuzzerCustomMutator(std::uint8_t* data, std::size_t s
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::span<const std::byte> file(reinterpret_cast<const std::byte*>(data), size);
-  const auto stated = exif_orientation(file);
+  const int stated = exif_orientation(file);
   if (const auto header = read_jpeg_header({reinterpret_cast<const char*>(data), size}))
     if (header->bytes > size || further_image_sizes(*header).size() > size) std::abort();
   const auto info = image_info(file);
@@ -74,11 +74,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string head = camera::picture_head({reinterpret_cast<const char*>(data), size});
   const auto kept = image_info(std::as_bytes(std::span(head)));
   if (!head.empty() && (!kept || kept->width != info->width || kept->height != info->height)) std::abort();
-  if (!head.empty() && (!camera::is_picture_head(head) || *exif_orientation(std::as_bytes(std::span(head))) != *stated))
+  if (!head.empty() && (!camera::is_picture_head(head) || exif_orientation(std::as_bytes(std::span(head))) != stated))
     std::abort();
-  const auto orientation = applied_orientation(section, file);
-  if (!orientation || *orientation < 1 || *orientation > 8) std::abort();
-  const bool turned = *orientation >= 5;
+  const int orientation = applied_orientation(section, file);
+  if (orientation < 1 || orientation > 8) std::abort();
+  const bool turned = orientation >= 5;
   const std::int64_t height = pixels->spec.shape[turned ? 1 : 0];
   const std::int64_t width = pixels->spec.shape[turned ? 0 : 1];
   const std::int64_t reduction = section.decode == DecodeMode::kScaled ? info->height / height : 1;

@@ -65,9 +65,8 @@ Status read_saved_result(const cascade::Cascade& reader, const SavedResult& save
   picture.bytes = std::as_bytes(std::span(bytes));
   TIDELINE_TRY(const ImageInfo info, image_info(picture.bytes));
   // Boxes are those of the image as it is to be seen.
-  if (answer.contains("picture") && answer["picture"]["width"] != info.width) {
-    TIDELINE_TRY(picture.orientation, exif_orientation(picture.bytes));
-  }
+  if (answer.contains("picture") && answer["picture"]["width"] != info.width)
+    picture.orientation = exif_orientation(picture.bytes);
   std::vector<Detection> boxes;
   for (const auto& box : answer["boxes"]) {
     Detection& detection = boxes.emplace_back();

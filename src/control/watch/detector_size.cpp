@@ -45,9 +45,8 @@ Result<DetectorSize> frame_size_of(const std::string& image) {
   const auto bytes = std::as_bytes(std::span(image));
   TIDELINE_TRY(const ImageInfo info, image_info(bytes));
   constexpr int kFirstTurnedOrientation = 5;
-  const auto orientation = exif_orientation(bytes);
-  return orientation && *orientation >= kFirstTurnedOrientation ? DetectorSize{info.height, info.width}
-                                                                : DetectorSize{info.width, info.height};
+  return exif_orientation(bytes) >= kFirstTurnedOrientation ? DetectorSize{info.height, info.width}
+                                                            : DetectorSize{info.width, info.height};
 }
 
 Result<DetectorSize> configured_size(const std::string& config) {

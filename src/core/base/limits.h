@@ -57,9 +57,8 @@ inline constexpr std::uint32_t kInputBatchMax = 256;
 inline constexpr std::uint64_t kImageScanPixelsMax = 20 * kImagePixelsMax;
 // One side of what a model reads; no real network reads more than some thousands.
 inline constexpr std::uint32_t kImageSideMax = 16'384;
-// One segment of a JPEG, which is where EXIF data lies; and entries of its first directory, of which cameras write about twenty.
+// One segment of a JPEG, which is where EXIF data lies.
 inline constexpr std::size_t kExifBytesMax = 65'533;
-inline constexpr std::size_t kExifEntriesMax = 1024;
 // The text before the numbers of a .npy file; NumPy itself refuses more than ten thousand unless told otherwise.
 inline constexpr std::size_t kNpyHeaderBytesMax = 65'536;
 

@@ -62,7 +62,7 @@ int orientation_in(std::string_view tiff) {
 
 }  // namespace
 
-Result<int> exif_orientation(std::span<const std::byte> file) {
+int exif_orientation(std::span<const std::byte> file) {
   if (image_format(file) == ImageFormat::kPng) return orientation_in(image::png_exif(image::as_text(file)));
   const auto header = read_jpeg_header(image::as_text(file));
   return header ? orientation_in(header->exif) : 1;

@@ -85,37 +85,35 @@ Bytes8 with(const Bytes8& tiff, const Bytes8& before = {}) {
   return file;
 }
 
-Result<int> read(const Bytes8& file) { return exif_orientation(std::as_bytes(std::span(file))); }
+int read(const Bytes8& file) { return exif_orientation(std::as_bytes(std::span(file))); }
 
 TEST(Exif, BothByteOrdersAndEveryOrientation) {
   for (const bool little : {true, false})
     for (std::uint32_t o = 1; o <= 8; ++o) {
-      const auto found = read(with(Exif{.little = little, .orientation = o}.tiff()));
-      ASSERT_TRUE(found) << found.error().message;
-      EXPECT_EQ(*found, static_cast<int>(o));
+      EXPECT_EQ(read(with(Exif{.little = little, .orientation = o}.tiff())), static_cast<int>(o));
     }
-  EXPECT_EQ(*read(with(Exif{.orientation = 3, .offset = 20}.tiff())), 3);
+  EXPECT_EQ(read(with(Exif{.orientation = 3, .offset = 20}.tiff())), 3);
   // Behind other segments, one of which looks alike: APP1 with XMP.
   const std::string xmp = "http://ns.adobe.com/xap/1.0/";
-  EXPECT_EQ(*read(with(Exif{.orientation = 8}.tiff(), segment(0xe1, Bytes8(xmp.begin(), xmp.end())))), 8);
-  EXPECT_EQ(*read(with(Exif{.orientation = 8}.tiff(), {0xff})), 8);
+  EXPECT_EQ(read(with(Exif{.orientation = 8}.tiff(), segment(0xe1, Bytes8(xmp.begin(), xmp.end())))), 8);
+  EXPECT_EQ(read(with(Exif{.orientation = 8}.tiff(), {0xff})), 8);
   // Behind padding.
   Bytes8 padded = segment(0xfe, {});
   append(padded, {0, 0});
-  EXPECT_EQ(*read(with(Exif{.orientation = 8}.tiff(), padded)), 8);
-  EXPECT_EQ(*read(with(Exif{.type = 4}.tiff())), 6);
+  EXPECT_EQ(read(with(Exif{.orientation = 8}.tiff(), padded)), 8);
+  EXPECT_EQ(read(with(Exif{.type = 4}.tiff())), 6);
 }
 
 TEST(Exif, WithoutItAPictureIsAsItIsStored) {
-  EXPECT_EQ(*read(jpeg()), 1);
-  EXPECT_EQ(*read({}), 1);
-  EXPECT_EQ(*read({0x89, 'P', 'N', 'G', '\r', '\n', 0x1a, '\n'}), 1);
-  EXPECT_EQ(*read(with(Exif{.entries = 1}.tiff())), 1);
+  EXPECT_EQ(read(jpeg()), 1);
+  EXPECT_EQ(read({}), 1);
+  EXPECT_EQ(read({0x89, 'P', 'N', 'G', '\r', '\n', 0x1a, '\n'}), 1);
+  EXPECT_EQ(read(with(Exif{.entries = 1}.tiff())), 1);
   // Behind the picture's data it is not looked for.
   Bytes8 late = jpeg();
   const Bytes8 head = with(Exif{}.tiff());
   late.insert(late.end(), head.begin() + 2, head.end());
-  EXPECT_EQ(*read(late), 1);
+  EXPECT_EQ(read(late), 1);
 }
 
 // Programs that turn a camera's JPEG into a PNG write its EXIF data into a chunk of that, before or behind the picture.
@@ -135,27 +133,27 @@ TEST(Exif, OfAPngStandInAChunk) {
     append(file, chunk("eXIf", Exif{.little = is_before, .orientation = 6}.tiff()));
     if (is_before) append(file, chunk("IDAT", Bytes8(100, 7)));
     append(file, chunk("IEND", {}));
-    EXPECT_EQ(*read(file), 6) << is_before;
+    EXPECT_EQ(read(file), 6) << is_before;
     for (std::size_t size = 0; size < file.size(); ++size) (void)read(Bytes8(file.begin(), file.begin() + size));
   }
   Bytes8 liar = signature;
   append(liar, number(0xffffffff, 4, false));
   append(liar, Bytes8(20, 'e'));
-  EXPECT_EQ(*read(liar), 1);
+  EXPECT_EQ(read(liar), 1);
 }
 
 // As Pillow, OpenCV and browsers show them.
 TEST(Exif, AnOrientationThatIsNoneTurnsNothing) {
-  for (const std::uint32_t none : {0u, 9u, 65535u}) EXPECT_EQ(*read(with(Exif{.orientation = none}.tiff())), 1) << none;
-  EXPECT_EQ(*read(with(Exif{.type = 2}.tiff())), 1);
+  for (const std::uint32_t none : {0u, 9u, 65535u}) EXPECT_EQ(read(with(Exif{.orientation = none}.tiff())), 1) << none;
+  EXPECT_EQ(read(with(Exif{.type = 2}.tiff())), 1);
 }
 
 TEST(Exif, WhatIsUnreadableTurnsNothing) {
   for (const Exif& bad : {Exif{.order = "IM"}, Exif{.magic = 43}, Exif{.offset = 0xfffffff0}, Exif{.offset = 1000},
                           Exif{.count = 0}, Exif{.count = 0xffffffff}})
-    EXPECT_EQ(*read(with(bad.tiff())), 1);
-  for (const Bytes8& blank : {Bytes8(), Bytes8(200, 0)}) EXPECT_EQ(*read(with(blank)), 1);
-  EXPECT_EQ(*read(with(Exif{.entries = 0xffff}.tiff())), 6) << "the entries that are there count";
+    EXPECT_EQ(read(with(bad.tiff())), 1);
+  for (const Bytes8& blank : {Bytes8(), Bytes8(200, 0)}) EXPECT_EQ(read(with(blank)), 1);
+  EXPECT_EQ(read(with(Exif{.entries = 0xffff}.tiff())), 6) << "the entries that are there count";
   // Cut anywhere it says something or nothing, and reads nothing behind its end.
   const Bytes8 tiff = Exif{}.tiff();
   for (std::size_t size = 0; size < tiff.size(); ++size) (void)read(with(Bytes8(tiff.begin(), tiff.begin() + size)));

@@ -14,9 +14,7 @@ Result<double> aspect_ratio_of(const std::string& image_file) {
   const auto bytes = std::as_bytes(std::span(file));
   const auto info = image_info(bytes);
   if (!info) return with_context(info.error(), image_file);
-  const auto orientation = exif_orientation(bytes);
-  if (!orientation) return with_context(orientation.error(), image_file);
-  return *orientation >= 5 ? 1.0 * info->height / info->width : 1.0 * info->width / info->height;
+  return exif_orientation(bytes) >= 5 ? 1.0 * info->height / info->width : 1.0 * info->width / info->height;
 }
 
 std::vector<std::array<std::uint32_t, 2>> sizes_with_aspect_ratio(std::array<std::uint32_t, 2> usual, double aspect_ratio) {

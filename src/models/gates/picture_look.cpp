@@ -49,8 +49,7 @@ void set_hash(const ImageView& image, PictureLook& look) {
 }
 
 std::uint64_t pack_geometry(std::uint64_t width, std::uint64_t height, std::span<const std::byte> file) {
-  const auto orientation = exif_orientation(file);
-  return (width << 34) | (height << 4) | static_cast<std::uint64_t>(orientation ? *orientation : 0);
+  return (width << 34) | (height << 4) | static_cast<std::uint64_t>(exif_orientation(file));
 }
 
 std::uint8_t nearest_level(double value) { return static_cast<std::uint8_t>(std::clamp(std::lround(value), 0L, 255L)); }

@@ -84,7 +84,7 @@ Result<Tensor> decode(const InputSection& section, const TensorView& in) {
                  fmt::format("the model's input section expects {}, the file is {}; set 'encoding: image' to take both",
                              to_string(section.encoding == ImageEncoding::kJpeg ? ImageFormat::kJpeg : ImageFormat::kPng),
                              to_string(format))};
-  TIDELINE_TRY(const int orientation, applied_orientation(section, in.bytes));
+  const int orientation = applied_orientation(section, in.bytes);
   TIDELINE_TRY(const std::uint32_t reduction, reduction_max(section, in.bytes, orientation));
   TIDELINE_TRY(Image image, decode_image(in.bytes, pixel_order(section.channels), reduction));
   if (orientation == 1) return tensor_of(std::move(image));
@@ -317,9 +317,8 @@ class BatchStep {
 
 }  // namespace
 
-Result<int> applied_orientation(const InputSection& section, std::span<const std::byte> file) {
-  if (section.orientation == Orientation::kAsStored) return 1;
-  return exif_orientation(file);
+int applied_orientation(const InputSection& section, std::span<const std::byte> file) {
+  return section.orientation == Orientation::kAsStored ? 1 : exif_orientation(file);
 }
 
 PictureFrame picture_frame(const InputSection& section, std::uint32_t width, std::uint32_t height) {

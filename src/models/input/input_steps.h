@@ -24,9 +24,8 @@ struct PictureFrame {
 // Of a picture of this size, as it is to be seen (after its orientation), none of whose sides is 0.
 PictureFrame picture_frame(const InputSection& section, std::uint32_t width, std::uint32_t height);
 
-// The orientation that the decode step applies to this file, as orient_image() takes it. kCorrupt for damaged EXIF data under
-// `orientation: exif`.
-Result<int> applied_orientation(const InputSection& section, std::span<const std::byte> file);
+// The orientation that the decode step applies to this file, as orient_image() takes it.
+int applied_orientation(const InputSection& section, std::span<const std::byte> file);
 
 // `in` is what the step before made (for kDecode: uint8[n], a file's bytes), from wherever it came. The name of the answer's spec
 // is empty for the first two steps and section.tensor for the last. kInvalidArgument when dtype, shape or encoding are not what

@@ -475,7 +475,7 @@ TEST(PictureHead, OfASizeAlone) {
   ASSERT_TRUE(info) << info.error().message;
   EXPECT_EQ(info->width, 1920U);
   EXPECT_EQ(info->height, 1080U);
-  EXPECT_EQ(*exif_orientation(std::as_bytes(std::span(head))), 1);
+  EXPECT_EQ(exif_orientation(std::as_bytes(std::span(head))), 1);
 }
 
 TEST(PictureHead, IsShortAndSaysTheSize) {

@@ -298,15 +298,15 @@ std::vector<SeenPicture> seen_pictures_in(const ModelSignature& signature, std::
   std::vector<SeenPicture> pictures;
   for (const PackedPicture& one : files) {
     const auto info = image_info(one.bytes);
-    const auto orientation = applied_orientation(section, one.bytes);
-    if (!info || !orientation) return {};
-    const bool turned = *orientation >= 5;
+    const int orientation = applied_orientation(section, one.bytes);
+    if (!info) return {};
+    const bool turned = orientation >= 5;
     const std::uint32_t width = turned ? info->height : info->width;
     const std::uint32_t height = turned ? info->width : info->height;
     pictures.push_back({.width = width,
                         .height = height,
                         .frame = picture_frame(section, width, height),
-                        .orientation = *orientation,
+                        .orientation = orientation,
                         .bytes = one.bytes});
   }
   return pictures;
