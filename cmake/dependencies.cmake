@@ -88,6 +88,16 @@ find_library(SOXR_LIBRARY soxr REQUIRED)
 add_library(soxr INTERFACE)
 target_link_libraries(soxr INTERFACE "${SOXR_LIBRARY}")
 
+# Characters of UTF-8: headers only.
+find_path(UTFCPP_INCLUDE utf8cpp/utf8/unchecked.h REQUIRED)
+add_library(utfcpp INTERFACE)
+target_include_directories(utfcpp SYSTEM INTERFACE "${UTFCPP_INCLUDE}")
+
+# The times of sensor readings: patterns, and the system's zone database.
+find_library(CCTZ_LIBRARY cctz REQUIRED)
+add_library(cctz INTERFACE)
+target_link_libraries(cctz INTERFACE "${CCTZ_LIBRARY}")
+
 # Coordinator state, event spools and the results that a node stores.
 find_library(SQLITE3_LIBRARY sqlite3 REQUIRED)
 add_library(sqlite3 INTERFACE)

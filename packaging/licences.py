@@ -24,6 +24,7 @@ COMPILED_IN = [
     "/usr/include/onnx/onnx_pb.h",
     "/usr/include/spdlog/spdlog.h",
     "/usr/include/stb/stb_truetype.h",
+    "/usr/include/utf8cpp/utf8.h",
     "/usr/include/yaml-cpp/yaml.h",
     "/usr/share/fonts/truetype/dejavu/DejaVuSans-Bold.ttf",
 ]

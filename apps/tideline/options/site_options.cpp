@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/site/encoding_migration.h"
 #include "control/site/folder_edit.h"
 #include "control/site/owner.h"
 #include "core/base/text.h"
@@ -66,7 +67,12 @@ void add_fleet_argument(CLI::App& command, std::string& file) {
 Status enter_site(const Context& context, const std::string& folder) {
   TIDELINE_TRY(const bool has_changed, site::become_owner(folder));
   if (has_changed) print_note(context, fmt::format("running as the owner of {}, and not as root", printable(folder, 400)));
-  return site::FolderEdit::recover(folder);
+  TIDELINE_CHECK_OK(site::FolderEdit::recover(folder));
+  TIDELINE_TRY(const std::vector<std::string> files, site::migrate_encodings(folder));
+  for (const std::string& file : files)
+    print_note(context, fmt::format("{} is not UTF-8, so its source now has `encoding: latin1`, as which it was read before",
+                                    printable(file, 400)));
+  return {};
 }
 
 Result<std::unique_ptr<site::Host>> open_host(Context& context, const std::string& fleet_file) {

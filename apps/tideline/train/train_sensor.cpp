@@ -8,6 +8,7 @@
 #include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
+#include "core/yaml_edit/yaml_edit.h"
 #include "options/model_options.h"
 #include "options/train_options.h"
 #include "train_job.h"
@@ -23,7 +24,9 @@ std::string thresholds_text(const nlohmann::json& thresholds) {
 }
 
 // The model does not store the keys of --readings, so its source needs them too.
-std::string source_to_watch(const std::string& readings) {
+std::string source_to_watch(std::string readings) {
+  // Messages are UTF-8, whatever the recording was.
+  if (auto without = edit_yaml(readings, "--readings", {"encoding"}, std::nullopt)) readings = std::move(*without);
   std::vector<std::string> lines = split(readings, '\n');
   std::erase(lines, "");
   const std::string joined = fmt::format("{}", fmt::join(lines, readings.starts_with('{') ? " " : ", "));

@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/characters.h"
+#include "core/base/csv_cells.h"
 #include "core/base/file_text.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -39,7 +40,7 @@ std::optional<double> plain_number(std::string_view text) {
 Result<std::vector<std::string>> read_header(const std::vector<std::string>& cells) {
   std::vector<std::string> columns;
   for (const std::string& cell : cells) {
-    std::string column = lower_case(bare(cell));
+    std::string column = lower_case(cell);
     if (!column.empty() &&
         (std::ranges::find(kTraceColumns, column) == kTraceColumns.end() || std::ranges::count(columns, column) > 0))
       return bad_trace(fmt::format("unknown or repeated column '{}'; the first line names columns out of {}", printable(column),
@@ -89,10 +90,10 @@ Result<TraceEvent> read_event(const std::vector<std::string>& columns, const std
                               const Cluster& cluster) {
   TraceRow row;
   for (std::size_t i = 0; i < cells.size(); ++i) {
-    std::string cell = bare(cells[i]);
+    const std::string& cell = cells[i];
     if (cell.empty()) continue;
     if (i >= columns.size() || columns[i].empty()) return bad_trace(fmt::format("'{}' is in no column", printable(cell)));
-    row[columns[i]] = std::move(cell);
+    row[columns[i]] = cell;
   }
   if (!row.contains("time") || !row.contains("target") || row.size() < 3)
     return bad_trace("a line needs a time, a target and a change");
@@ -112,7 +113,7 @@ Result<std::vector<TraceEvent>> parse_trace(std::string_view csv, std::string_vi
   std::string storage;
   TIDELINE_TRY(const std::string_view text, text_of(csv, name, storage));
   std::vector<TraceEvent> events;
-  std::vector<std::string> columns;
+  std::vector<std::string> columns, cells;
   char separator = ',';
   std::size_t number = 0;
   const auto at_line = [&](const Error& error) {
@@ -121,14 +122,16 @@ Result<std::vector<TraceEvent>> parse_trace(std::string_view csv, std::string_vi
   for (const std::string& line : split(text, '\n')) {
     ++number;
     if (line.find_first_not_of(" \t,;\"") == std::string::npos || bare(line).starts_with('#')) continue;
+    if (const std::size_t found = line.find_first_of(",;\t"); columns.empty() && found != std::string::npos)
+      separator = line[found];
+    if (!split_cells(line, separator, cells)) return at_line(bad_trace("a quote is not closed, or text follows it"));
     if (columns.empty()) {
-      if (const std::size_t found = line.find_first_of(",;\t"); found != std::string::npos) separator = line[found];
-      auto header = read_header(split(line, separator));
+      auto header = read_header(cells);
       if (!header) return at_line(header.error());
       columns = std::move(*header);
       continue;
     }
-    const auto event = read_event(columns, split(line, separator), cluster);
+    const auto event = read_event(columns, cells, cluster);
     if (!event) return at_line(event.error());
     events.push_back(*event);
   }

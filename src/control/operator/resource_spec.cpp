@@ -42,7 +42,7 @@ constexpr std::string_view kAddressKeys[]{"address", "timeout", "user", "passwor
 constexpr std::string_view kReadingKeys[]{"mqtt",    "topic", "fields",      "user",      "password_file", "ca",
                                           "version", "time",  "gap",         "sensor",    "invalid",       "timeout",
                                           "decimal", "dates", "clock",       "time_unit", "time_zone",     "repeated_hour",
-                                          "max_age", "first", "certificate", "key",       "client_id"};
+                                          "max_age", "first", "certificate", "key",       "client_id",     "time_format"};
 constexpr std::string_view kSecretKeys[]{"password_file", "token_file", "ca", "certificate", "key"};
 constexpr std::string_view kCameraSchemes[]{"rtsp", "rtsps", "http", "https"};
 constexpr std::string_view kDownloadSchemes[]{"http", "https"};

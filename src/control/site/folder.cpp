@@ -93,6 +93,7 @@ Result<Settings> read_settings(const std::string& folder) {
   }
   TIDELINE_TRY(settings.own_node, map.optional("own_node").text_or(""));
   TIDELINE_TRY(settings.is_deadline_fixed, map.optional("fixed_deadline").boolean_or(false));
+  TIDELINE_TRY(settings.states_encodings, map.optional("stated_encodings").boolean_or(false));
   TIDELINE_TRY(settings.dashboard, read_texts(map.optional("dashboard")));
   TIDELINE_TRY(settings.origins, read_texts(map.optional("origins")));
   for (const auto& [key, value] :
@@ -115,7 +116,8 @@ std::string settings_yaml(const Settings& settings) {
     if (value > 0) yaml += fmt::format("{}: {}\n", key, value);
   for (const auto& [key, is_set] : {std::pair{"fixed_deadline", settings.is_deadline_fixed},
                                     {"all_visits", settings.records_all_visits},
-                                    {"changes", settings.reports_changes}})
+                                    {"changes", settings.reports_changes},
+                                    {"stated_encodings", settings.states_encodings}})
     if (is_set) yaml += fmt::format("{}: true\n", key);
   return yaml + texts_yaml("dashboard", settings.dashboard) + texts_yaml("origins", settings.origins);
 }

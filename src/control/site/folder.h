@@ -45,6 +45,7 @@ struct Settings {
   // Only 1.0.0 wrote these: the rate that was asked for, and the one that it had lowered the tasks to.
   double max_rate_hz = 0;
   double rate_hz = 0;
+  bool states_encodings = true;  // false until encoding_migration.h has seen a folder of 1.3.0 or earlier
   bool operator==(const Settings&) const = default;
 };
 

@@ -4,45 +4,23 @@
 #include <cwchar>
 
 #include <locale.h>
+#include <utf8cpp/utf8/unchecked.h>
 
 namespace tideline {
 
 std::size_t utf8_length(std::string_view text, std::size_t i) {
-  const auto lead = static_cast<unsigned char>(text[i]);
-  const std::size_t more = lead < 0x80 ? 0 : lead < 0xc2 ? 4 : lead < 0xe0 ? 1 : lead < 0xf0 ? 2 : lead < 0xf5 ? 3 : 4;
-  if (more == 4 || text.size() - i <= more) return 0;
-  for (std::size_t k = 1; k <= more; ++k)
-    if ((static_cast<unsigned char>(text[i + k]) & 0xc0) != 0x80) return 0;
-  // The second byte decides between the overlong, the surrogates, the too large and the rest.
-  const unsigned char second = more == 0 ? 0 : static_cast<unsigned char>(text[i + 1]);
-  if ((lead == 0xe0 && second < 0xa0) || (lead == 0xed && second > 0x9f) || (lead == 0xf0 && second < 0x90) ||
-      (lead == 0xf4 && second > 0x8f))
-    return 0;
-  return more + 1;
+  if (static_cast<unsigned char>(text[i]) < 0x80) return 1;
+  const std::string_view longest = text.substr(i, 4);
+  const auto* end = longest.begin();
+  if (utf8::find_invalid(longest.begin(), longest.end()) != end) utf8::unchecked::next(end);
+  return static_cast<std::size_t>(end - longest.begin());
 }
 
-char32_t code_point(std::string_view character) {
-  const auto lead = static_cast<unsigned char>(character[0]);
-  if (character.size() == 1) return lead;
-  char32_t code = lead & (0x7fU >> character.size());
-  for (const char c : character.substr(1)) code = code << 6 | (static_cast<unsigned char>(c) & 0x3fU);
-  return code;
-}
+char32_t code_point(std::string_view character) { return utf8::unchecked::peek_next(character.begin()); }
 
 void append_utf8(std::string& text, char32_t code) {
-  const auto add = [&](char32_t byte) { text += static_cast<char>(byte); };
-  if (code < 0x80) return add(code);
-  if (code < 0x800) {
-    add(0xc0 | code >> 6);
-  } else if (code < 0x10000) {
-    add(0xe0 | code >> 12);
-    add(0x80 | (code >> 6 & 0x3f));
-  } else {
-    add(0xf0 | code >> 18);
-    add(0x80 | (code >> 12 & 0x3f));
-    add(0x80 | (code >> 6 & 0x3f));
-  }
-  add(0x80 | (code & 0x3f));
+  std::array<unsigned char, 4> bytes{};
+  text.append(bytes.data(), utf8::unchecked::append(code, bytes.data()));
 }
 
 bool steers_terminal(char32_t code) {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
+#include "core/base/encoding.h"
 
 namespace tideline {
 namespace {
@@ -73,28 +74,6 @@ std::string_view zip_content(std::string_view bytes) {
   return "a zip archive: unpack it first";
 }
 
-// Half of a pair becomes U+FFFD, as everywhere.
-std::string from_utf16(std::string_view bytes, bool little_endian) {
-  std::string text;
-  text.reserve(bytes.size() / 2);
-  const auto unit = [&](std::size_t i) {
-    const auto first = static_cast<unsigned char>(bytes[i]);
-    const auto second = static_cast<unsigned char>(bytes[i + 1]);
-    return static_cast<char32_t>(little_endian ? first | second << 8 : first << 8 | second);
-  };
-  for (std::size_t i = 0; i + 1 < bytes.size(); i += 2) {
-    char32_t code = unit(i);
-    if (code >= 0xd800 && code < 0xe000) {
-      const char32_t low = i + 3 < bytes.size() ? unit(i + 2) : 0;
-      const bool is_pair = code < 0xdc00 && low >= 0xdc00 && low < 0xe000;
-      code = is_pair ? 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00) : 0xfffd;
-      if (is_pair) i += 2;
-    }
-    append_utf8(text, code);
-  }
-  return text;
-}
-
 }  // namespace
 
 std::string_view known_content(std::string_view bytes) {
@@ -119,11 +98,12 @@ Result<std::string_view> text_of(std::string_view bytes, std::string_view name, 
   if (const std::string_view what = known_content(bytes); !what.empty())
     return Error{ErrorCode::kInvalidArgument, fmt::format("{}: expected a text file, found {}", name, what)};
   constexpr std::string_view kMark = "\xef\xbb\xbf";
-  const bool is_little = bytes.starts_with("\xff\xfe") || (bytes.size() >= 2 && bytes[0] != '\0' && bytes[1] == '\0');
-  const bool is_big = bytes.starts_with("\xfe\xff") || (bytes.size() >= 2 && bytes[0] == '\0' && bytes[1] != '\0');
-  if (is_little || is_big) {
-    storage = from_utf16(bytes, is_little);
+  if (const std::string_view marked = marked_encoding(bytes); marked.starts_with("UTF-16")) {
+    TIDELINE_TRY(storage, to_utf8(bytes, std::string(marked)));
     bytes = storage;
+  } else if (bytes.size() >= 2 && (bytes[0] == '\0') != (bytes[1] == '\0')) {
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("{}: expected UTF-8, found a zero byte, as in UTF-16 without its mark: save it as UTF-8", name)};
   }
   if (bytes.starts_with(kMark)) bytes.remove_prefix(kMark.size());
   if (bytes.find('\r') == std::string_view::npos) return bytes;

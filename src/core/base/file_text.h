@@ -14,7 +14,7 @@ std::string_view known_content(std::string_view bytes);
 // "; it is a web page: ..." or nothing, for the end of such a message.
 std::string mistaken_for(std::string_view bytes);
 
-// The text of a file in UTF-8, without a byte order mark, its lines ended with "\n". UTF-16 is converted, with or without its
+// The text of a file in UTF-8, without a byte order mark, its lines ended with "\n". UTF-16 is converted if it has its
 // mark. Bytes that are no UTF-8 stay: the reader of the format names their place. kInvalidArgument for what is no text.
 //
 // The answer lies in `bytes` or, when something had to be changed, in `storage`.

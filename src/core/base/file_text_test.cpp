@@ -47,7 +47,6 @@ const std::vector<std::pair<std::string, std::function<std::string(std::string)>
       {"old Mac", [](std::string text) { return replaced(std::move(text), "\n", "\r"); }},
       {"UTF-16, little-endian", [](const std::string& text) { return utf16(text, true, true); }},
       {"UTF-16, big-endian", [](const std::string& text) { return utf16(text, false, true); }},
-      {"UTF-16 without a mark", [](const std::string& text) { return utf16(text, true, false); }},
       {"Notepad's Unicode", [](std::string text) { return utf16(replaced(std::move(text), "\n", "\r\n"), true, true); }},
       {"empty lines", [](const std::string& text) { return "\n  \n" + replaced(text, "\n", "\n\n") + "\n\t\n"; }},
       {"spaces at the ends", [](std::string text) { return replaced(std::move(text), "\n", "   \n"); }},
@@ -74,6 +73,8 @@ TEST(FileText, IsTheSameFromEverySystem) {
 TEST(FileText, ConvertsEveryCharacterOfUtf16) {
   EXPECT_EQ(text_in(std::string_view("\xff\xfe\xfc\x00\x64\x5c\x3d\xd8\xf7\xdc", 10)), "\u00fc\u5c64\U0001f4f7");
   EXPECT_EQ(text_in(std::string_view("\xff\xfe\x3d\xd8", 4)), "\ufffd") << "half of a pair";
+  EXPECT_EQ(text_in(std::string_view("\xff\xfe\x3d\xd8z\0", 6)), "\ufffdz");
+  EXPECT_NE(text_in(utf16("a: 1", true, false)).find("UTF-16 without its mark"), std::string::npos);
 }
 
 TEST(FileText, AWordAtTheOffsetOfTarsMagicIsText) {

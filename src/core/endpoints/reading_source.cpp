@@ -10,6 +10,7 @@
 #include "core/base/address.h"
 #include "core/base/address_parts.h"
 #include "core/base/characters.h"
+#include "core/base/encoding.h"
 #include "core/base/text.h"
 #include "core/endpoints/timeouts.h"
 #include "core/platform/environment.h"
@@ -49,6 +50,14 @@ Status join_field_topics(ReadingSource& source) {
   if (source.rules.on_invalid != OnInvalid::kRestart) return {};
   return Error{ErrorCode::kInvalidArgument,
                "no message of a topic for each field has all fields: set `invalid: join` or `invalid: repeat`"};
+}
+
+Status check_encoding(const ReadingSource& source) {
+  if (source.format.encoding.empty()) return {};
+  if (source.kind == ReadingSource::Kind::kMqtt) return Error{ErrorCode::kInvalidArgument, "MQTT messages are UTF-8: remove it"};
+  TIDELINE_TRY(const std::string line_end, to_utf8("\n", source.format.encoding));
+  if (source.kind != ReadingSource::Kind::kCommand || line_end == "\n") return {};
+  return Error{ErrorCode::kInvalidArgument, "a command's lines must end in one byte: convert its output with `iconv`"};
 }
 
 // A file, or mqtt[s]://HOST[:PORT]/TOPIC.
@@ -128,6 +137,7 @@ Result<ReadingSource> read_reading_source(const YamlNode& node) {
   TIDELINE_CHECK_OK(join_field_topics(source));
   TIDELINE_CHECK_OK(read_reading_keys(map, source.format, source.rules));
   if (const Status joined = join_field_topics(source); !joined) return node.error(joined.error().message);
+  if (const Status fits = check_encoding(source); !fits) return map.optional("encoding").error(fits.error().message);
   if (source.kind != ReadingSource::Kind::kFile) {
     TIDELINE_TRY(source.timeout, camera::read_timeout(map.optional("timeout")));
   }

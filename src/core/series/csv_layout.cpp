@@ -11,16 +11,17 @@
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
+#include "core/base/csv_cells.h"
+#include "core/base/encoding.h"
 #include "core/base/text.h"
 #include "core/series/cell_units.h"
 #include "core/series/cells.h"
 #include "core/series/time_cells.h"
-#include "core/series/time_choice.h"
-#include "core/series/time_columns.h"
 
 namespace tideline::series {
 namespace {
 
+using Cells = std::vector<std::string>;
 using Rows = std::span<const std::string_view>;
 
 // By preference: a file with semicolons or tabs may have commas in its numbers, and any may have spaces in its times.
@@ -178,25 +179,49 @@ Result<CsvLayout> find_any_header(Rows rows, std::span<const char> delimiters) {
   return layout;
 }
 
-bool is_unix_time(const std::string& cell) { return unix_time_of(cell).has_value(); }
-
-// Whether TimeChoice would take it for the time.
-bool is_unix_clock(const std::vector<Cells>& data, std::size_t column, const std::string& name) {
-  if (!is_column_of(data, column, is_unix_time)) return false;
-  TimeChoice choice;
-  for (const Cells& row : data)
-    if (column < row.size()) choice.observe({.possible_times = {{.number = unix_time_of(row[column]), .name = name}}}, {});
-  return choice.time().has_value();
+// Whether most of the column's filled cells are of that kind.
+template <typename Kind>
+bool is_column_of(const std::vector<Cells>& data, std::size_t column, const Kind& is_kind) {
+  std::ptrdiff_t lead = 0;
+  for (const Cells& cells : data)
+    if (column < cells.size() && !cells[column].empty()) lead += is_kind(cells[column]) ? 1 : -1;
+  return lead > 0;
 }
 
-// Unix times without a known name are candidates too, unless they are fields.
-void add_unix_times(const std::vector<Cells>& data, CsvLayout& layout) {
-  auto& times = layout.possible_times;
-  for (std::size_t column = 0; column < layout.columns.size() && times.size() < 2 * kPossibleTimesMax; ++column)
-    if (layout.is_unused(column) && std::ranges::count(times, layout.columns[column], names_of) == 0 &&
-        is_column_of(data, column, is_unix_time))
-      times.push_back({{.name = layout.columns[column], .column = column}});
-  if (layout.time && times.size() == 1) times.clear();
+Status find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout) {
+  const bool is_name = !columns_named(layout.columns, format.time).empty();
+  if (std::vector<TimePiece> pieces = parse_time_pattern(is_name ? "" : format.time); !pieces.empty()) {
+    for (TimePiece& piece : pieces) {
+      if (!piece.name) continue;
+      TIDELINE_TRY(piece.column, find_column(layout, *piece.name));
+      piece.name = layout.columns[piece.column];
+    }
+    layout.times.presumed.emplace(std::move(pieces), format);
+    return {};
+  }
+  std::optional<std::size_t> stated;
+  if (!format.time.empty()) {
+    TIDELINE_TRY(stated, find_column(layout, format.time));
+  }
+  const bool has_spare =
+      !layout.has_header && layout.columns.size() == 1 + (format.fields.empty() ? format.width : format.fields.size());
+  std::vector<FreeColumn> free;
+  for (std::size_t column = 0; column < layout.columns.size(); ++column) {
+    if (!layout.is_unused(column) && column != stated) continue;
+    const bool is_named = column == stated || (column == 0 && has_spare && is_column_of(data, 0, is_unix_time_cell));
+    free.push_back({.name = layout.columns[column], .position = column, .is_named = is_named});
+    for (const Cells& row : data)
+      if (column < row.size() && !row[column].empty()) free.back().cells.push_back(row[column]);
+  }
+  layout.times = find_times(free, stated, true, format);
+  if (layout.times.presumed || format.time_format.empty()) return {};
+  return layout_error("no column has times that fit `time_format`; the columns are " + list_of_columns(layout.columns));
+}
+
+// As with a unit or a space between thousands in another encoding.
+bool is_damaged_number(const std::string& cell) {
+  const std::size_t damage = cell.find(kReplacementCharacter);
+  return damage != std::string::npos && is_number_cell(std::string_view(cell).substr(0, damage));
 }
 
 // The columns with numbers that have no other use.
@@ -204,10 +229,10 @@ Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& 
   Cells names;
   for (std::size_t column = 0; column < layout.columns.size(); ++column) {
     // A column without a name is a data frame's index.
-    if (layout.is_time(column) || column == layout.sensor || layout.columns[column].empty() ||
-        is_time_name(layout.columns[column]) || std::ranges::count(layout.labels, column) > 0 ||
-        !is_column_of(data, column, is_value_cell))
-      continue;
+    if (!layout.is_unused(column) || layout.columns[column].empty() || is_time_name(layout.columns[column])) continue;
+    if (is_column_of(data, column, is_damaged_number))
+      return layout_error(fmt::format("the column '{}' has unreadable numbers", printable(layout.columns[column], 40)));
+    if (!is_column_of(data, column, is_value_cell)) continue;
     layout.fields.push_back(column);
     names.push_back(layout.columns[column]);
   }
@@ -219,13 +244,20 @@ Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& 
     layout.fields.erase(layout.fields.begin() + (table - names.begin()));
     names.erase(table);
   }
-  // Unless the model needs that column.
-  for (std::size_t i = 0; i < names.size() && names.size() > std::max<std::size_t>(wanted, 1); ++i) {
-    if (layout.time || !format.time.empty() || !is_unix_clock(data, layout.fields[i], names[i])) continue;
-    layout.fields.erase(layout.fields.begin() + static_cast<std::ptrdiff_t>(i));
-    names.erase(names.begin() + static_cast<std::ptrdiff_t>(i));
-    break;
-  }
+  // Unix times under an unusual name are no field, unless the model needs that column.
+  bool has_time = layout.times.presumed.has_value();
+  std::erase_if(layout.times.possible, [&](const TimePlace& place) {
+    const auto field = std::ranges::find(layout.fields, place.pieces[0].column);
+    if (field == layout.fields.end()) return false;
+    const auto differs = [&](const Cells& row) {
+      return *field < std::min(row.size(), data[0].size()) && row[*field] != data[0][*field];
+    };
+    if (has_time || names.size() <= std::max<std::size_t>(wanted, 1) || std::ranges::none_of(data, differs)) return true;
+    has_time = true;
+    names.erase(names.begin() + (field - layout.fields.begin()));
+    layout.fields.erase(field);
+    return false;
+  });
   if (names.empty()) return layout_error("no column has numbers; the columns are " + list_of_columns(layout.columns));
   if (wanted == 0 || names.size() == wanted) return {};
   return layout_error(fmt::format("expected {} column{} of numbers, found {} ({}): choose by name or number with `fields`",
@@ -234,56 +266,13 @@ Status find_unnamed_fields(const std::vector<Cells>& data, const ReadingFormat& 
 
 }  // namespace
 
-bool split_cells(std::string_view row, char delimiter, std::vector<std::string>& cells) {
-  const auto is_delimiter = [&](char each) {
-    return delimiter != '\0' && (each == delimiter || (delimiter == ' ' && each == '\t'));
-  };
-  if (delimiter == ' ') row = trim_blanks(row);
-  bool is_well_formed = true;
-  // The strings of the previous row keep their memory.
-  std::size_t count = 0;
-  for (std::size_t at = 0; at <= row.size(); ++at) {
-    while (at < row.size() && (row[at] == ' ' || (row[at] == '\t' && delimiter != '\t'))) ++at;
-    if (count == cells.size()) cells.emplace_back();
-    std::string& cell = cells[count++];
-    cell.clear();
-    const bool is_quoted = at < row.size() && row[at] == '"';
-    if (is_quoted) {
-      for (++at; at < row.size() && (row[at] != '"' || row.substr(at, 2) == "\"\""); ++at) {
-        if (row[at] == '"') ++at;
-        cell += row[at];
-      }
-      is_well_formed = is_well_formed && at < row.size();
-      at = std::min(at + 1, row.size());
-      cell = std::string(trim_blanks(cell));
-    }
-    const std::size_t begin = at;
-    while (at < row.size() && !is_delimiter(row[at])) ++at;
-    const std::string_view rest = trim_blanks(row.substr(begin, at - begin));
-    is_well_formed = is_well_formed && (!is_quoted || rest.empty());
-    cell += rest;
-  }
-  cells.resize(count);
-  return is_well_formed;
-}
-
 bool is_unix_time_cell(std::string_view cell) {
   return is_number_cell(cell) && cell.find_first_of(".,") >= 10 && cell.size() >= 10;
 }
 
-bool is_number_time(std::string_view text) {
-  return text.find(':') == std::string_view::npos && (is_whole_number(text) || (is_number_cell(text) && !is_time_cell(text)));
-}
-
-std::string time_of_row(const Cells& cells, const CsvLayout& layout) {
-  const auto cell = [&](std::size_t column) { return column < cells.size() ? cells[column] : std::string(); };
-  if (layout.time_pieces.empty()) return cell(*layout.time);
-  return join_time(layout.time_pieces, [&](const TimePiece& piece) { return cell(piece.column); });
-}
-
 bool CsvLayout::is_time(std::size_t column) const {
-  return column == time ||
-         std::ranges::any_of(time_pieces, [&](const TimePiece& piece) { return piece.name && piece.column == column; });
+  const auto is_there = [&](const TimePiece& piece) { return piece.name && piece.column == column; };
+  return times.presumed && std::ranges::any_of(times.presumed->pieces, is_there);
 }
 
 bool CsvLayout::is_unused(std::size_t column) const {
@@ -340,21 +329,8 @@ Result<CsvLayout> find_plain_layout(Rows rows, const ReadingFormat& format) {
   if (!format.sensor.empty()) {
     TIDELINE_TRY(layout->sensor, find_column(*layout, format.sensor));
   }
-  if (columns_named(layout->columns, format.time).empty()) layout->time_pieces = parse_time_pattern(format.time);
-  for (TimePiece& piece : layout->time_pieces) {
-    if (!piece.name) continue;
-    TIDELINE_TRY(piece.column, find_column(*layout, *piece.name));
-    piece.name = layout->columns[piece.column];
-    if (!layout->time) layout->time = piece.column;
-  }
-  if (!layout->time && format.time != "none") {
-    if (!format.time.empty()) {
-      TIDELINE_TRY(layout->time, find_column(*layout, format.time));
-    }
-    find_time(data, format, *layout);
-  }
+  if (format.time != "none") TIDELINE_CHECK_OK(find_time(data, format, *layout));
   if (layout->fields.empty()) TIDELINE_CHECK_OK(find_unnamed_fields(data, format, *layout));
-  if (format.time.empty()) add_unix_times(data, *layout);
   return std::move(*layout);
 }
 
@@ -421,21 +397,23 @@ Result<bool> follow_header(const Cells& cells, CsvLayout& layout) {
   };
   std::ranges::for_each(next.fields, move);
   std::ranges::for_each(next.labels, move);
-  for (TimePiece& piece : next.time_pieces)
-    if (piece.name) move(piece.column);
-  for (std::optional<std::size_t>* column : {&next.time, &next.sensor})
-    if (*column) move(**column);
+  const auto move_time = [&](TimePlace& place) {
+    for (TimePiece& piece : place.pieces)
+      if (piece.name) move(piece.column);
+  };
+  const std::size_t before_time = found;
+  if (next.times.presumed) move_time(*next.times.presumed);
+  const bool has_time = found > before_time;
+  if (next.sensor) move(*next.sensor);
   if (!lacking && found > 0) {
     // A candidate that the new header lacks is dropped.
-    next.possible_times.clear();
-    for (std::vector<TimePiece> pieces : layout.possible_times) {
-      for (TimePiece& piece : pieces) move(piece.column);
-      if (!std::exchange(lacking, std::nullopt)) next.possible_times.push_back(std::move(pieces));
+    for (TimePlace& place : std::exchange(next.times.possible, {})) {
+      move_time(place);
+      if (!std::exchange(lacking, std::nullopt)) next.times.possible.push_back(std::move(place));
     }
     layout = std::move(next);
     return true;
   }
-  const bool has_time = layout.time && !columns_named(next.columns, layout.columns[*layout.time]).empty();
   if (is_comment || (found < 2 && !has_time) || count_filled(cells) < 2 ||
       std::ranges::any_of(cells, [](const std::string& cell) { return is_value_cell(cell) || is_time_cell(cell); }))
     return false;

@@ -10,16 +10,12 @@
 
 #include "core/base/result.h"
 #include "core/series/reading.h"
-#include "core/series/time_parts.h"
+#include "core/series/time_columns.h"
 
 namespace tideline::series {
 
 // Rows that find_layout() needs at most.
 inline constexpr std::size_t kLayoutRows = 100;
-
-// RFC 4180, with spaces around cells removed. The delimiter ' ' stands for any run of spaces and tabs, and 0 for a single column.
-// False: a quoted cell is not closed, or text follows its closing quote.
-bool split_cells(std::string_view row, char delimiter, std::vector<std::string>& cells);
 
 struct CsvLayout {
   char delimiter = ',';
@@ -29,11 +25,8 @@ struct CsvLayout {
   // Positions in `columns`:
   std::vector<std::size_t> fields;
   std::vector<std::size_t> labels;
-  std::optional<std::size_t> time;
   std::optional<std::size_t> sensor;
-  std::vector<TimePiece> time_pieces;  // if the time is joined from columns; `time` is one of them
-  // For TimeChoice, with `time` among them; empty if there is nothing to choose.
-  std::vector<std::vector<TimePiece>> possible_times;
+  TimePlaces times;
 
   bool is_time(std::size_t column) const;
   bool is_unused(std::size_t column) const;
@@ -41,10 +34,6 @@ struct CsvLayout {
 
 // A number with at least ten digits before its decimal mark.
 bool is_unix_time_cell(std::string_view cell);
-// Whether a time's text is a number, and no date.
-bool is_number_time(std::string_view text);
-// The row's time, joined from the columns that hold its parts. REQUIRES: layout.time.
-std::string time_of_row(const std::vector<std::string>& cells, const CsvLayout& layout);
 // Whether the row looks like data, so that the rows up to it show the layout.
 bool is_data_row(std::string_view row);
 // `rows`: the first ones that are not blank. kInvalidArgument says what to change.

@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/csv_cells.h"
 #include "core/base/text.h"
 #include "core/series/cell_units.h"
 #include "core/series/time_cells.h"
-#include "core/series/time_columns.h"
 
 namespace tideline::series {
 namespace {
@@ -27,8 +27,6 @@ CsvReadings::CsvReadings(CsvLayout layout, const ReadingFormat& format)
       numbers_(format.decimal, layout_.delimiter == ';' ? '\0' : '.'),
       may_have_day_numbers_(format.time.empty() && format.clock == ClockKind::kUnknown && format.time_unit_ms == 0),
       is_time_stated_(!parse_time_pattern(format.time).empty()) {
-  if (!layout_.time) return;
-  zone_minutes_ = layout_.time_pieces.empty() ? zone_of_name(layout_.columns[*layout_.time]) : zone_of_names(layout_.time_pieces);
   // A column without a name is a data frame's index.
   std::size_t others = 0;
   for (std::size_t column = 0; column < layout_.columns.size(); ++column)
@@ -58,38 +56,39 @@ void CsvReadings::survey(std::string_view row) {
   if (const auto is_header = follow_header(cells_, layout_); !is_header || *is_header || row.starts_with('#')) return;
   for (std::size_t field = 0; field < layout_.fields.size(); ++field)
     if (const auto number = number_of(field)) numbers_.survey(*number);
-  if (!layout_.time) return;
+  if (!layout_.times.presumed) return;
+  const std::vector<TimePiece>& pieces = layout_.times.presumed->pieces;
+  const std::string_view time = cell(pieces[pieces.size() > 1 ? 1 : 0].column);
+  if (pieces.size() == 1 && layout_.times.presumed->is_number(time)) numbers_.survey(time);
   // HHMMSS without its leading zeros looks like HHMM until one o'clock.
-  if (!is_time_stated_ && layout_.time_pieces.size() > 1 && layout_.time_pieces[1].digits == 4) {
-    const std::string_view time = cell(*layout_.time);
-    if (time.size() > 4 && is_number_time(time) && with_colons(time, 6)) first_layout_.time_pieces[1].digits = 6;
-  }
-  const std::string text = time_of_row(cells_, layout_);
-  if (is_number_time(text)) numbers_.survey(text);
+  if (!is_time_stated_ && pieces.size() > 1 && pieces[1].digits == 4 && time.size() > 4 && is_whole_number(time))
+    first_layout_.times.presumed->pieces[1].digits = 6;
+}
+
+Result<WrittenTime> CsvReadings::time_at(const TimePlace& place, NumberReader& numbers) const {
+  WrittenTime time = place.read([&](const TimePiece& piece) { return std::string(cell(piece.column)); });
+  time.has_other_columns = has_other_columns_;
+  if (!place.is_number(time.text)) return time;
+  TIDELINE_TRY(const CellValue value, numbers.read(time.text));
+  time.number = value.number;
+  return time;
 }
 
 Status CsvReadings::read_time(Reading& reading) {
-  WrittenTime& time = reading.written.emplace(
-      WrittenTime{.text = time_of_row(cells_, layout_), .zone_minutes = zone_minutes_, .has_other_columns = has_other_columns_});
-  if (reading.unused || !reading.possible_times.empty())
-    time.name = layout_.time_pieces.empty() ? layout_.columns[*layout_.time] : names_of(layout_.time_pieces);
-  const std::string& text = time.text;
-  if (is_number_time(text)) {
-    time.unit_ms = unit_ms_of_name(layout_.columns[*layout_.time]);
-    TIDELINE_TRY(const CellValue number, numbers_.read(text));
-    if (std::exchange(may_have_day_numbers_, false) && time.unit_ms == 0 && number.number >= kDayNumberMin &&
-        number.number < kDayNumberMax)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("the time '{}' may be a spreadsheet's number for a date: format the column as a date and time, or "
-                               "write `time: {}` if it counts seconds",
-                               printable(text), *layout_.time + 1)};
-    time.number = number.number;
-  }
-  return {};
+  TIDELINE_TRY(reading.written, time_at(*layout_.times.presumed, numbers_));
+  const WrittenTime& time = *reading.written;
+  if (!time.number || !std::exchange(may_have_day_numbers_, false) || time.unit_ms > 0) return {};
+  if (*time.number < kDayNumberMin || *time.number >= kDayNumberMax) return {};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("the time '{}' may be a spreadsheet's number for a date: format the column as a date and time, or "
+                           "write `time: {}` if it counts seconds",
+                           printable(time.text), layout_.times.presumed->pieces[0].column + 1)};
 }
 
 void CsvReadings::read_unused(Reading& reading) {
-  for (const auto& pieces : layout_.possible_times) reading.possible_times.push_back(possible_time_of(cells_, pieces, numbers_));
+  NumberReader numbers = numbers_;
+  for (const TimePlace& place : layout_.times.possible)
+    if (auto time = time_at(place, numbers)) reading.possible_times.push_back(std::move(*time));
   reading.unused.emplace();
   // A column without a name is a data frame's index.
   for (std::size_t column = 0; column < layout_.columns.size(); ++column)
@@ -120,7 +119,7 @@ Result<bool> CsvReadings::read(std::string_view row, std::size_t line, Reading& 
     return true;
   }
   read_unused(reading);
-  if (layout_.time) TIDELINE_CHECK_OK(read_time(reading));
+  if (layout_.times.presumed) TIDELINE_CHECK_OK(read_time(reading));
   if (layout_.sensor && reading.sensor.empty()) add_fault(reading, ReadingFault::kMalformed, "the sensor's name is missing");
   for (std::size_t field = 0; field < layout_.fields.size(); ++field) {
     const std::size_t column = layout_.fields[field];

@@ -29,6 +29,7 @@ class CsvReadings {
   std::string_view cell(std::size_t column) const;
   // Without the unit of its column. An error for another unit.
   Result<std::string_view> number_of(std::size_t field);
+  Result<WrittenTime> time_at(const TimePlace& place, NumberReader& numbers) const;
   Status read_time(Reading& reading);
   void read_unused(Reading& reading);
 
@@ -37,7 +38,6 @@ class CsvReadings {
   NumberReader numbers_;
   bool may_have_day_numbers_;  // until the first time that is a number
   bool is_time_stated_;        // by a pattern
-  std::optional<int> zone_minutes_;
   bool has_other_columns_ = false;
   std::vector<std::optional<std::string>> units_;  // by field, as its first number has it
   std::vector<std::string> cells_;                 // of the current row

@@ -14,7 +14,6 @@
 #include "core/base/text.h"
 #include "core/series/cells.h"
 #include "core/series/time_cells.h"
-#include "core/series/time_choice.h"
 #include "core/series/time_columns.h"
 
 namespace tideline::series {
@@ -120,26 +119,19 @@ class JsonWalker {
     add_value(reading, value ? *value : CellValue{kAbsent, ReadingFault::kMalformed}, name, text);
   }
 
-  // `row`: of a batch whose times are arrays.
-  WrittenTime time_of(const ReadingJson& object, const std::vector<TimePiece>& pieces, std::optional<std::size_t> row) const {
-    const auto value_of = [&](const TimePiece& piece) {
-      const ReadingJson* json = value_at(object, *piece.name);
-      return row && json != nullptr && json->is_array() && *row < json->size() ? &(*json)[*row] : json;
-    };
-    const bool is_joined = pieces.size() > 1 || !pattern_.empty();
-    const ReadingJson* const first = value_of(pieces[0]);
-    WrittenTime time{
-        .text = is_joined ? join_time(pieces, [&](const TimePiece& piece) { return text_of_value(value_of(piece)); })
-                          : text_of_value(first),
-        .unit_ms = unit_ms_of_name(*pieces[0].name),
-        .zone_minutes = zone_of_names(pieces),
-        .has_other_columns = object.size() > pieces.size() + width() + format_.labels.size() + (format_.sensor.empty() ? 0U : 1U),
-        .name = names_of(pieces)};
-    if (is_time_cell(time.text)) return time;
-    if (!is_joined && first->is_number())
-      time.number = first->get<double>();
-    else if (const auto number = NumberReader(format_.decimal, '.').read(time.text); number && is_number_cell(time.text))
-      time.number = number->number;
+  // `row`: of a batch, whose times may be arrays.
+  WrittenTime time_of(const ReadingJson& object, const TimePlace& place, std::optional<std::size_t> row) const {
+    const ReadingJson* json = nullptr;
+    WrittenTime time = place.read([&](const TimePiece& piece) {
+      json = value_at(object, *piece.name);
+      if (row && json != nullptr && json->is_array() && *row < json->size()) json = &(*json)[*row];
+      return text_of_value(json);
+    });
+    time.has_other_columns =
+        object.size() > place.pieces.size() + width() + format_.labels.size() + (format_.sensor.empty() ? 0U : 1U);
+    if (!place.is_number(time.text)) return time;
+    const bool is_plain = place.pieces.size() == 1 && json != nullptr && json->is_number();
+    if (const auto value = NumberReader(is_plain ? '.' : format_.decimal, '.').read(time.text)) time.number = value->number;
     return time;
   }
 
@@ -153,49 +145,34 @@ class JsonWalker {
     return take_(reading);
   }
 
-  // The keys whose names are those of a time or of its parts.
-  std::vector<KeyText> find_time_keys(const ReadingJson& object) const {
-    if (!pattern_.empty() || format_.time == "none") return {};
-    std::vector<KeyText> keys;
+  // Messages often have dates of other things, so only a usual name is presumed.
+  TimePlaces find_time(const ReadingJson& object) const {
+    if (format_.time == "none") return {};
+    if (!pattern_.empty()) return {TimePlace(pattern_, format_), {}};
+    if (!format_.time.empty() && !object.contains(format_.time)) return {TimePlace({{.name = format_.time}}, format_), {}};
+    std::vector<FreeColumn> keys;
+    std::optional<std::size_t> stated;
     for (auto entry = object.begin(); entry != object.end(); ++entry) {
-      const bool may_be_time =
-          entry.key() == format_.time || is_time_name(entry.key()) || time_part_of_name(entry.key()) != TimePart::kNone;
-      if (may_be_time && !entry->is_null() && std::ranges::count(format_.fields, entry.key()) == 0)
-        keys.push_back(
-            {entry.key(), text_of_value(entry->is_array() && !entry->empty() ? &entry->front() : &*entry), entry->is_string()});
+      const std::string& key = entry.key();
+      const ReadingJson& first = entry->is_array() && !entry->empty() ? entry->front() : *entry;
+      const bool is_free =
+          key != format_.sensor && std::ranges::count(format_.fields, key) + std::ranges::count(format_.labels, key) == 0;
+      if (key == format_.time || (is_free && !first.is_null() && keys.size() < kUnusedKeysMax))
+        keys.push_back({key, beginning_.find('"' + key + '"'), {text_of_value(&first)}, first.is_number(), key == format_.time});
     }
-    return keys;
-  }
-
-  // Each key with those that complete it, in the order of the text as columns are.
-  std::vector<std::vector<TimePiece>> complete_all(std::vector<std::string> names, const std::vector<KeyText>& keys) const {
-    std::ranges::sort(names, {}, [&](const std::string& name) { return std::pair(beginning_.find('"' + name + '"'), name); });
-    std::vector<std::vector<TimePiece>> times;
-    for (const std::string& name : names) {
-      std::vector<TimePiece> pieces = complete_time_key(name, keys, format_);
-      if (std::ranges::count(times, names_of(pieces), names_of) == 0) times.push_back(std::move(pieces));
+    // In the order of the text, as columns are.
+    std::ranges::stable_sort(keys, {}, &FreeColumn::position);
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      keys[i].position = i;
+      if (keys[i].is_named && !format_.time.empty()) stated = i;
     }
-    return times;
-  }
-
-  static std::vector<std::string> known_names(const std::vector<KeyText>& keys) {
-    std::vector<std::string> names;
-    for (const KeyText& key : keys)
-      if (is_time_name(key.name) && names.size() < kPossibleTimesMax) names.push_back(key.name);
-    return names;
-  }
-
-  // The keys of the stated or presumed time; empty if there is none. Messages often have dates of other things, so only a known
-  // name is presumed.
-  std::vector<TimePiece> find_time(const ReadingJson& object, const std::vector<KeyText>& keys) const {
-    if (!pattern_.empty() || format_.time == "none") return pattern_;
-    if (!format_.time.empty()) return complete_time_key(format_.time, keys, format_);
-    const auto named = complete_all(known_names(keys), keys);
-    if (named.size() < 2) return named.empty() ? std::vector<TimePiece>() : named[0];
-    std::vector<WrittenTime> times;
-    times.reserve(named.size());
-    for (const auto& pieces : named) times.push_back(time_of(object, pieces, 0));
-    return named[presumed_time(times)];
+    TimePlaces places = find_times(keys, stated, false, format_);
+    // An ambiguous date under an unusual name, such as 01/02/2026, could reject readings that need no time.
+    std::erase_if(places.possible, [&](const TimePlace& place) {
+      const std::string& text = keys[place.pieces[0].column].cells[0];
+      return !place.common.is_usual && !place.is_verbatim && text.find_first_of("/-") <= 2 && is_whole_number(text.substr(3, 1));
+    });
+    return places;
   }
 
   // The top-level keys that lead to nothing that is read.
@@ -223,24 +200,9 @@ class JsonWalker {
     return unused;
   }
 
-  // The candidates for TimeChoice: the keys with a known name, and the unused ones with a date or a Unix time.
-  std::vector<std::vector<TimePiece>> find_possible_times(const ReadingJson& object, const std::vector<KeyText>& keys,
-                                                          const std::vector<UnusedCell>& unused) const {
-    if (!format_.time.empty()) return {};
-    std::vector<std::string> names = known_names(keys);
-    for (const UnusedCell& cell : unused) {
-      const auto date = is_number_cell(cell.text) ? std::nullopt : parse_time_cell(cell.text, DateOrder::kUnknown);
-      // An ambiguous date, such as 01/02/2026, is no candidate: parsing it could reject readings that need no time.
-      const bool is_time =
-          date ? date->is_usually_day_first || is_whole_number(cell.text.substr(0, 4)) : unix_time_of(cell.text).has_value();
-      if (is_time && names.size() < 2 * kPossibleTimesMax && object.contains(cell.name)) names.push_back(cell.name);
-    }
-    return complete_all(std::move(names), keys);
-  }
-
   bool read_object(const ReadingJson& object) const {
-    const std::vector<KeyText> keys = find_time_keys(object);
-    const std::vector<TimePiece> pieces = find_time(object, keys);
+    const auto [presumed, possible] = find_time(object);
+    const std::vector<TimePiece> pieces = presumed ? presumed->pieces : std::vector<TimePiece>();
     std::vector<const ReadingJson*> times;
     for (const TimePiece& piece : pieces)
       if (piece.name) times.push_back(value_at(object, *piece.name));
@@ -261,14 +223,12 @@ class JsonWalker {
     };
     if (is_batch && !std::ranges::all_of(values, has_count)) return malformed("the fields are arrays of different lengths");
     std::vector<UnusedCell> unused = find_unused(object, pieces, values);
-    auto possible = find_possible_times(object, keys, unused);
-    if (has_time && possible.size() == 1) possible.clear();
-    for (const auto& each : possible) times.push_back(value_at(object, *each.back().name));
+    for (const TimePlace& each : possible) times.push_back(value_at(object, *each.pieces.back().name));
     const bool has_each_time = is_batch && std::ranges::any_of(times, has_count);
     for (std::size_t row = 0; row < count; ++row) {
       Reading reading{.line = line_};
       for (std::size_t i = 0; i < values.size(); ++i) add(reading, is_batch ? &(*values[i])[row] : values[i], field(i));
-      if (has_time) reading.written = time_of(object, pieces, has_each_time ? std::optional(row) : std::nullopt);
+      if (has_time) reading.written = time_of(object, *presumed, has_each_time ? std::optional(row) : std::nullopt);
       for (const auto& each : possible)
         reading.possible_times.push_back(time_of(object, each, is_batch ? std::optional(row) : std::nullopt));
       if (row == 0) reading.unused = std::exchange(unused, {});
@@ -278,6 +238,8 @@ class JsonWalker {
       // Another kind of message on the same topic lacks the fields too, and counts as missing.
       if (reading.fault == ReadingFault::kNone && !has_time && !format_.time.empty() && format_.time != "none")
         add_fault(reading, ReadingFault::kMalformed, fmt::format("the time '{}' is missing", printable(format_.time)));
+      if (reading.fault == ReadingFault::kNone && !has_time && !format_.time_format.empty())
+        add_fault(reading, ReadingFault::kMalformed, "no key has a time that fits `time_format`");
       if (reading.fault == ReadingFault::kNone && !format_.sensor.empty() && reading.sensor.empty())
         add_fault(reading, ReadingFault::kMalformed, "the sensor's name is missing");
       if (!take_(reading)) return false;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <chrono>
 #include <cmath>
 
@@ -41,6 +42,13 @@ NumberFormat format_of_number(double number, ClockKind stated, double unit_ms) {
   // Only a unit smaller than seconds can show a date before 2001.
   const bool is_large = ms >= kUnixMsMin || (unit_ms == 0 && date.unit_ms < kUnitsMs[0]);
   return stated == ClockKind::kUnix || (is_large && ms <= present_ms() + 10 * kYearMs) ? date : uptime;
+}
+
+std::optional<double> unix_ms_of(std::string_view text) {
+  double number = 0;
+  if (std::from_chars(text.data(), text.data() + text.size(), number).ptr != text.data() + text.size()) return std::nullopt;
+  const NumberFormat format = format_of_number(number, ClockKind::kUnknown, 0);
+  return format.is_date && number * format.unit_ms >= kUnixMsMin ? std::optional(number * format.unit_ms) : std::nullopt;
 }
 
 bool is_continuous(double before, double number) { return number <= 2 * before && before <= 2 * number; }

@@ -17,6 +17,8 @@ struct NumberFormat {
 
 // What one number suggests: a Unix time if it is a date from 2001 to ten years ahead, otherwise uptime. `unit_ms`: 0 if unknown.
 NumberFormat format_of_number(double number, ClockKind stated, double unit_ms);
+// Since 1970, if the text is a number that can be a Unix time from 2001 on.
+std::optional<double> unix_ms_of(std::string_view text);
 // Whether one counter may have shown both, one after the other.
 bool is_continuous(double before, double number);
 // Whether a working sensor would hardly send that date: an uptime in milliseconds looks like one after 11.6 days.

@@ -30,7 +30,9 @@ struct ReadingFormat {
   std::size_t width = 0;                  // how many fields are expected where `fields` is empty; 0: any number
   ClockKind clock = ClockKind::kUnknown;
   double time_unit_ms = 0;                              // of a time that is a number; 0: as the data shows
-  std::optional<int> zone_minutes = {};                 // east of UTC, of dates without a zone; nothing: local time
+  std::string time_zone = {};                           // of dates without a zone; empty: that of the time's name, or local
+  std::string time_format = {};                         // as for strptime(); empty: the usual patterns
+  std::string encoding = {};                            // of text without a byte order mark; empty: UTF-8
   RepeatedHour repeated_hour = RepeatedHour::kUnknown;  // where the order of the readings does not show it
   bool is_one_sensor = false;                           // `sensor: none`: no column is suspected of naming sensors
   bool has_long_windows = true;                         // otherwise each reading is a window, which cannot mix sensors
@@ -48,11 +50,12 @@ enum class ReadingFault : std::uint8_t {
 // A time as the data has it. Only its source's other times show what it means (source_clock.h).
 struct WrittenTime {
   std::string text = {};
-  std::optional<double> number = {};     // if the text is one, and no date
-  double unit_ms = 0;                    // that the name of its column or key states; 0: none
-  std::optional<int> zone_minutes = {};  // that this name states
-  bool has_other_columns = false;        // or keys, which are not read and may hold the time or a part of it
-  std::string name = {};                 // of its column or key, where Reading::unused is set
+  std::optional<double> number = {};  // if the text is one, and no date
+  double unit_ms = 0;                 // that the name of its column or key states; 0: none
+  std::string zone = {};              // that this name states
+  bool has_other_columns = false;     // or keys, which are not read and may hold the time or a part of it
+  bool is_usual = false;              // a date with a time of day, under a usual name
+  std::string name = {};              // of its column or key
 };
 
 // Of a column or key that is not read.
@@ -77,7 +80,7 @@ struct Reading {
   std::size_t line = 0;      // from 1; 0: of a message
   bool shares_time = false;  // it follows the first of a batch that has one time for all
   std::optional<WrittenTime> written = {};
-  std::vector<WrittenTime> possible_times = {};        // without `written`: its unused dates and Unix times (time_choice.h)
+  std::vector<WrittenTime> possible_times = {};        // its dates, if there is a choice (time_choice.h)
   std::optional<std::vector<UnusedCell>> unused = {};  // of a long CSV text, only some runs of rows have them
 };
 

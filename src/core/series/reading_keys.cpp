@@ -10,9 +10,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/encoding.h"
 #include "core/base/quantities.h"
 #include "core/base/text.h"
-#include "core/series/time_cells.h"
+#include "core/series/time_zones.h"
 
 namespace tideline::series {
 namespace {
@@ -60,6 +61,35 @@ Status read_stated(const YamlNode& node, std::span<const std::string_view> names
   return {};
 }
 
+// After the keys that `time_format` excludes.
+Status read_text_keys(YamlMap& map, ReadingFormat& format) {
+  if (const YamlNode zone = map.optional("time_zone"); zone.present()) {
+    TIDELINE_TRY(format.time_zone, zone.text());
+    if (!is_time_zone(format.time_zone))
+      return zone.error(
+          fmt::format("expected local, UTC, an offset such as +01:00, or a name of this system's zone database "
+                      "(tzdata) such as Europe/Prague, found '{}'",
+                      printable(format.time_zone)));
+    if (const auto minutes = offset_minutes(format.time_zone))
+      format.time_zone = fmt::format("{}{:02}:{:02}", *minutes < 0 ? '-' : '+', std::abs(*minutes) / 60, std::abs(*minutes) % 60);
+  }
+  if (const YamlNode pattern = map.optional("time_format"); pattern.present()) {
+    TIDELINE_TRY(format.time_format, pattern.text());
+    if (format.time_format.size() > kTimeBytesMax || !is_time_format(format.time_format))
+      return pattern.error(fmt::format(R"(expected a pattern such as "%d.%m.%Y %H:%M:%S", with a year, month and day or a time )"
+                                       "of day, and without %Z; found '{}'",
+                                       printable(format.time_format)));
+    if (format.time == "none" || format.dates != DateOrder::kUnknown || format.clock != ClockKind::kUnknown ||
+        format.time_unit_ms > 0)
+      return pattern.error("it decides how times are read: remove `dates`, `clock`, `time_unit` or `time: none`");
+  }
+  if (const YamlNode encoding = map.optional("encoding"); encoding.present()) {
+    TIDELINE_TRY(format.encoding, encoding.text());
+    if (const auto known = to_utf8("", format.encoding); !known) return encoding.error(known.error().message);
+  }
+  return {};
+}
+
 }  // namespace
 
 Status read_reading_keys(YamlMap& map, ReadingFormat& format, ReadingRules& rules) {
@@ -82,15 +112,7 @@ Status read_reading_keys(YamlMap& map, ReadingFormat& format, ReadingRules& rule
     TIDELINE_TRY(const std::size_t index, read_choice(unit, kTimeUnitNames));
     format.time_unit_ms = unit_ms_of_name(kTimeUnitNames[index]);
   }
-  if (const YamlNode zone = map.optional("time_zone"); zone.present()) {
-    TIDELINE_TRY(const std::string text, zone.text());
-    format.zone_minutes = text == "local" ? kLocalZone : parse_zone(text);
-    if (!format.zone_minutes)
-      return zone.error(
-          fmt::format("expected local, UTC or an offset such as +01:00, found '{}'; for a zone with summer time, set the "
-                      "environment variable TZ",
-                      printable(text)));
-  }
+  TIDELINE_CHECK_OK(read_text_keys(map, format));
   if (const YamlNode gap = map.optional("gap"); gap.present()) {
     TIDELINE_TRY(rules.gap, read_limit(gap));
   }
@@ -125,11 +147,9 @@ std::vector<std::pair<std::string, std::string>> reading_keys_of(const ReadingFo
   add_stated("repeated_hour", kRepeatedHourNames, format.repeated_hour);
   for (const std::string_view unit : kTimeUnitNames)
     if (unit_ms_of_name(unit) == format.time_unit_ms) keys.emplace_back("time_unit", unit);
-  if (format.zone_minutes == kLocalZone)
-    keys.emplace_back("time_zone", "local");
-  else if (const auto minutes = format.zone_minutes)
-    keys.emplace_back("time_zone",
-                      fmt::format("{}{:02}:{:02}", *minutes < 0 ? '-' : '+', std::abs(*minutes) / 60, std::abs(*minutes) % 60));
+  if (!format.time_zone.empty()) keys.emplace_back("time_zone", format.time_zone);
+  if (!format.time_format.empty()) keys.emplace_back("time_format", format.time_format);
+  if (!format.encoding.empty()) keys.emplace_back("encoding", format.encoding);
   if (rules.gap) keys.emplace_back("gap", limit_text(*rules.gap));
   if (rules.max_age) keys.emplace_back("max_age", limit_text(*rules.max_age));
   if (!rules.first.empty()) keys.emplace_back("first", rules.first);

@@ -12,8 +12,7 @@
 
 namespace tideline::series {
 
-// `time`, `sensor`, `decimal`, `dates`, `clock`, `time_unit`, `time_zone`, `repeated_hour`, `gap`, `invalid`, `max_age` and
-// `first`; all are optional.
+// All keys of `format` and `rules` but `fields`. All are optional.
 Status read_reading_keys(YamlMap& map, ReadingFormat& format, ReadingRules& rules);
 // Those that are set, with values that read_reading_keys() takes.
 std::vector<std::pair<std::string, std::string>> reading_keys_of(const ReadingFormat& format, const ReadingRules& rules);

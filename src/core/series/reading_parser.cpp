@@ -8,6 +8,8 @@
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
+#include "core/base/csv_cells.h"
+#include "core/base/encoding.h"
 #include "core/base/file_text.h"
 #include "core/base/json.h"
 #include "core/base/limits.h"
@@ -27,23 +29,14 @@ constexpr std::size_t kRowBytesMax = 1 << 20;
 constexpr int kRowLinesMax = 16;
 // So many rows of data in a row that do not fit the fields are no boot messages.
 constexpr std::size_t kUnfitRowsMax = 8;
+constexpr std::string_view kEncodingAdvice =
+    "the text has bytes that are invalid in its encoding, by default UTF-8: set `encoding`, such as windows-1252";
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 Reading too_long(std::size_t line) {
   Reading reading{.line = line};
   add_fault(reading, ReadingFault::kMalformed, fmt::format("longer than {} bytes", kRowBytesMax));
   return reading;
-}
-
-// Excel's plain CSV is in the system's code page, whose letters are mostly those of Latin-1.
-std::string from_latin1(std::string_view text) {
-  std::string converted;
-  for (const char each : text) {
-    const auto byte = static_cast<unsigned char>(each);
-    if (byte >= 0x80) converted += static_cast<char>(0xc0U | byte >> 6U);
-    converted += byte >= 0x80 ? static_cast<char>(0x80U | (byte & 0x3fU)) : each;
-  }
-  return converted;
 }
 
 // The rows of a text that are not blank.
@@ -127,12 +120,13 @@ Status parse_json_text(std::string_view text, std::string_view name, const Readi
 
 // Removes a time in front of the `width` values of a message, as a file without a header has it.
 void take_leading_time(std::vector<std::string>& cells, std::size_t width, const ReadingFormat& format, Reading& reading) {
-  if (width == 0 || cells.size() != width + 1 || !(is_time_cell(cells[0]) || is_unix_time_cell(cells[0]))) return;
+  const auto is_date = [&](const std::string& cell) { return parse_time_cell(cell, {}, format.time_format).has_value(); };
+  if (width == 0 || cells.size() != width + 1 || !(is_date(cells[0]) || is_unix_time_cell(cells[0]))) return;
   const std::string text = std::move(cells[0]);
   cells.erase(cells.begin());
   if (format.time == "none") return;
   reading.written = WrittenTime{.text = text, .name = "1"};
-  if (is_time_cell(text)) return;
+  if (is_date(text)) return;
   if (const auto number = NumberReader(format.decimal, '.').read(text)) reading.written->number = number->number;
 }
 
@@ -211,16 +205,50 @@ Result<std::vector<std::string>> parse_csv_text(std::string_view text, std::stri
   return names;
 }
 
-// As UTF-8, which may be in `storage`.
-Result<std::string_view> decode_text(std::string_view bytes, std::string_view name, std::string& storage) {
-  TIDELINE_TRY(std::string_view text, text_of(bytes, name, storage));
-  // The end-of-file mark of DOS.
-  if (text.ends_with('\x1a')) text.remove_suffix(1);
-  if (!is_utf8(text)) {
-    storage = from_latin1(text);
-    text = storage;
+bool is_damaged(std::string_view text) { return text.find(kReplacementCharacter) != std::string_view::npos; }
+
+struct DecodedText {
+  std::string converted, storage;
+  std::string_view text;  // UTF-8, in the bytes or in one of the above
+  bool has_invalid = false;
+
+  Status decode(std::string_view bytes, std::string_view name, const std::string& encoding) {
+    const bool is_stated = !encoding.empty() && marked_encoding(bytes).empty() && known_content(bytes).empty();
+    if (is_stated) {
+      TIDELINE_TRY(converted, to_utf8(bytes, encoding));
+    }
+    TIDELINE_TRY(text, text_of(is_stated ? converted : bytes, name, storage));
+    // The end-of-file mark of DOS.
+    if (text.ends_with('\x1a')) text.remove_suffix(1);
+    has_invalid = is_stated ? is_damaged(text) : !is_utf8(text);
+    if (is_stated || !has_invalid) return {};
+    TIDELINE_TRY(converted, to_utf8(text, "UTF-8"));
+    text = converted;
+    return {};
   }
-  return text;
+};
+
+// For a text with invalid bytes. They refuse it if they are in a name that is used, or if no reading is usable. In a last row
+// without its line end they are a character that is still being written.
+SourceClock::Walk with_name_check(const SourceClock::Walk& walk, std::string_view text, std::string_view name) {
+  const std::size_t open_line = 1 + static_cast<std::size_t>(std::ranges::count(text, '\n'));
+  return [&walk, name, open_line](const TakeReading& take) -> Status {
+    Status checked;
+    bool has_usable = false, goes_on = true;
+    TIDELINE_CHECK_OK(walk([&](Reading reading) {
+      const auto label = std::ranges::find_if(reading.labels, is_damaged);
+      const std::string& used = label == reading.labels.end() ? reading.sensor : *label;
+      if (is_damaged(used) && reading.fault != ReadingFault::kMalformed) {
+        const std::string why = fmt::format("the name '{}' is unreadable", printable(used, 40));
+        if (reading.line != open_line) checked = at_line({ErrorCode::kInvalidArgument, why}, name, reading.line);
+        add_fault(reading, ReadingFault::kMalformed, why);
+      }
+      if (is_damaged(reading.why)) reading.why += fmt::format("; {}", kEncodingAdvice);
+      has_usable = has_usable || reading.fault == ReadingFault::kNone;
+      return goes_on = checked && take(reading);
+    }));
+    return has_usable || !goes_on ? checked : at_line({ErrorCode::kInvalidArgument, "no reading is usable"}, name, 0);
+  };
 }
 
 bool is_csv_text(std::string_view text) {
@@ -228,14 +256,33 @@ bool is_csv_text(std::string_view text) {
   return !rows.next() || !looks_like_json(rows.row());
 }
 
-Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_view name, const ReadingFormat& format,
-                                            const UseWalk& use) {
-  std::string storage;
-  TIDELINE_TRY(const std::string_view text, decode_text(bytes, name, storage));
+Result<std::vector<std::string>> parse_plain_text(std::string_view text, std::string_view name, const ReadingFormat& format,
+                                                  const UseWalk& use) {
   if (is_csv_text(text)) return parse_csv_text(text, name, format, use);
   const auto walk = [&](const TakeReading& take) { return parse_json_text(text, name, format, take); };
   TIDELINE_CHECK_OK(use ? use(walk, format.fields) : walk([](const Reading&) { return false; }));
   return format.fields;
+}
+
+Result<std::vector<std::string>> parse_text(std::string_view bytes, std::string_view name, const ReadingFormat& format,
+                                            const UseWalk& use) {
+  DecodedText decoded;
+  TIDELINE_CHECK_OK(decoded.decode(bytes, name, format.encoding));
+  if (!decoded.has_invalid) return parse_plain_text(decoded.text, name, format, use);
+  // Errors of the readings' times and machines have other causes.
+  Status used;
+  auto names = parse_plain_text(decoded.text, name, format, [&](const SourceClock::Walk& walk, const auto& fields) -> Status {
+    if (const auto field = std::ranges::find_if(fields, is_damaged); field != fields.end())
+      return at_line({ErrorCode::kInvalidArgument, fmt::format("the name '{}' is unreadable", printable(*field, 40))}, name, 0);
+    if (!use) return {};
+    const SourceClock::Walk checked = with_name_check(walk, decoded.text, name);
+    Status walked;
+    used = use([&](const TakeReading& take) { return walked = checked(take); }, fields);
+    return walked;
+  });
+  if (!names) return Error{names.error().code, fmt::format("{}; {}", names.error().message, kEncodingAdvice)};
+  TIDELINE_CHECK_OK(used);
+  return names;
 }
 
 void walk_message(std::string_view payload, const ReadingFormat& format, const TakeReading& take) {
@@ -285,10 +332,10 @@ Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::
   return parse_text(bytes, name, format, nullptr);
 }
 
-bool has_only_names(std::string_view bytes, const std::string& wanted, const std::vector<std::string>& allowed) {
-  std::string storage;
-  const Result<std::string_view> text = decode_text(bytes, "", storage);
-  if (!text) return false;
+bool has_only_names(std::string_view bytes, const std::string& encoding, const std::string& wanted,
+                    const std::vector<std::string>& allowed) {
+  DecodedText decoded;
+  if (!decoded.decode(bytes, "", encoding)) return false;
   bool has_wanted = false, has_other = false;
   const auto take = [&](const std::string& name) {
     if (is_same_name(name, wanted))
@@ -300,9 +347,9 @@ bool has_only_names(std::string_view bytes, const std::string& wanted, const std
     if (line == 0 || json.size() <= kRowBytesMax) read_json_keys(json, take);
     return !has_other;
   };
-  if (is_csv_text(*text))
-    read_csv_columns(*text, {wanted}, take);
-  else if (!split_json_text(*text, "", take_keys))
+  if (is_csv_text(decoded.text))
+    read_csv_columns(decoded.text, {wanted}, take);
+  else if (!split_json_text(decoded.text, "", take_keys))
     return false;
   return has_wanted && !has_other;
 }
@@ -338,6 +385,8 @@ struct ReadingStream::State {
   std::size_t unfit = 0;                                        // rows of data in a row that fit no layout
 
   Status give(Reading reading) {
+    if (format.encoding.empty() ? !is_utf8(reading.sensor) : is_damaged(reading.sensor))
+      add_fault(reading, ReadingFault::kMalformed, kEncodingAdvice);
     if (const Status resolved = clock.resolve(reading, arrival); !resolved) return at_line(resolved.error(), name, reading.line);
     is_stopped = is_stopped || !take(reading);
     return {};
@@ -364,7 +413,10 @@ struct ReadingStream::State {
 
   Status end_line() {
     ++line;
-    const std::string whole = std::exchange(partial, {});
+    std::string whole = std::exchange(partial, {});
+    if (!format.encoding.empty()) {
+      TIDELINE_TRY(whole, to_utf8(whole, format.encoding));
+    }
     std::string_view row = whole;
     if (line == 1 && row.starts_with(kByteOrderMark)) row.remove_prefix(kByteOrderMark.size());
     while (row.ends_with('\r')) row.remove_suffix(1);
@@ -395,7 +447,7 @@ struct ReadingStream::State {
     if (!alone) return ++unfit >= kUnfitRowsMax || first.size() >= kLayoutRows ? begin_csv() : Status();
     unfit = 0;
     const bool is_confirmed = previous && previous->delimiter == alone->delimiter && previous->columns == alone->columns;
-    const bool is_plain = alone->columns.size() == alone->fields.size() + (alone->time ? 1 : 0);
+    const bool is_plain = alone->columns.size() == alone->fields.size() + (alone->times.presumed ? 1 : 0);
     candidate = std::move(*alone);
     return is_confirmed || is_plain || first.size() >= kLayoutRows ? begin_without_header(is_confirmed ? 2 : 1) : Status();
   }

@@ -18,8 +18,8 @@
 
 namespace tideline::series {
 
-// A whole file, in any encoding that text_of() takes, oldest reading first. An error comes before any reading. Returns the names
-// of the fields. `name` is for messages.
+// A whole file, in the encoding of its byte order mark or of `format`, oldest reading first. An error comes before any reading.
+// Returns the names of the fields. `name` is for messages.
 Result<std::vector<std::string>> parse_readings(std::string_view bytes, std::string_view name, const ReadingFormat& format,
                                                 const TakeReading& take);
 // The same for one of many texts of a source, such as a request body. `clock` is that source's.
@@ -32,7 +32,7 @@ Result<std::vector<std::string>> parse_field_names(std::string_view bytes, std::
 void parse_message(std::string_view payload, const ReadingFormat& format, SourceClock& clock, const ReadingArrival& arrival,
                    const TakeReading& take);
 
-// UTF-8 text that arrives in pieces, such as a command's output. Not thread-safe.
+// Text that arrives in pieces, such as a command's output. Not thread-safe.
 class ReadingStream {
  public:
   ReadingStream(std::string name, ReadingFormat format, TakeReading take);

@@ -106,6 +106,53 @@ TEST_F(ReadingParser, SpreadsheetsSpellingsGiveTheSameReadings) {
   }
 }
 
+std::vector<std::string> sensors_of(const Parsed& parsed) {
+  std::vector<std::string> names;
+  for (const Reading& reading : parsed.readings)
+    names.push_back(reading.fault == ReadingFault::kNone ? reading.sensor : "malformed");
+  return names;
+}
+
+TEST_F(ReadingParser, NamesAreReadInTheStatedEncodingOrRefused) {
+  const std::vector<std::array<std::string, 3>> cases{{"windows-1250", "\310erpadlo", "\u010cerpadlo"},
+                                                      {"cp1251", "\315\340", "\u041d\u0430"},
+                                                      {"latin1", "K\374hler", "K\u00fchler"},
+                                                      {"Shift_JIS", "\203\174", "\u30dd"}};
+  for (const auto& [encoding, bytes, name] : cases)
+    for (const std::string& text :
+         {"id,x\na,1\n" + bytes + ",2\n", "{\"id\":\"a\",\"x\":1}\n{\"id\":\"" + bytes + "\",\"x\":2}\n"}) {
+      const ReadingFormat format{.fields = {"x"}, .sensor = "id", .encoding = encoding};
+      EXPECT_THAT(sensors_of(file_of(text, format)), ElementsAre("a", name));
+      Parsed streamed;
+      EXPECT_TRUE(ReadingStream("out", format, streamed.take()).add(text));
+      EXPECT_THAT(sensors_of(streamed), ElementsAre("a", name));
+      const Parsed refused = file_of(text, {.fields = {"x"}, .sensor = "id"});
+      EXPECT_THAT(refused.error, HasSubstr("set `encoding`")) << text;
+      EXPECT_TRUE(refused.readings.empty());
+    }
+  const ReadingFormat latin1{.sensor = "id", .encoding = "latin1"};
+  EXPECT_THAT(sensors_of(file_of("\xef\xbb\xbfid,x\n\u00fc,1\n", latin1)), ElementsAre("\u00fc")) << "a mark decides";
+  EXPECT_EQ(file_of(std::string_view("x\0\n\0001\0", 6), {.encoding = "utf-16le"}).values(), (Table{{1}}));
+  EXPECT_THAT(file_of("id,x\n\201,1\n", {.sensor = "id", .encoding = "cp1252"}).error, HasSubstr("f.csv:2: the name"));
+}
+
+TEST_F(ReadingParser, InvalidBytesMatterOnlyWhereTheyAreRead) {
+  for (const char* text : {"K\374hlraum\nx,y,Ger\344t\n1,2,L\374fter\n", "{\"x\":1,\"y\":2,\"Ger\344t\":\"L\374fter\"}\n"})
+    EXPECT_EQ(file_of(text).values(), (Table{{1, 2}})) << text;
+  EXPECT_THAT(sensors_of(file_of("x,id\n1,K\u00fchler\n2,K\303", {.sensor = "id"})), ElementsAre("K\u00fchler", "malformed"));
+  EXPECT_THAT(file_of("x,y\n1,2\n\377\3763,4\n").faults(), ElementsAre(ReadingFault::kNone, ReadingFault::kMalformed));
+  const ReadingFormat accented{.fields = {"\u00e4"}};
+  for (const auto& [text, format] : std::vector<std::pair<std::string, ReadingFormat>>{{"x,\344\n1,2\n", {}},
+                                                                                       {"x,\344\n1,2\n", accented},
+                                                                                       {"{\"\344\":2}\n", accented},
+                                                                                       {"x,y\n1,2 \260C\n", {}},
+                                                                                       {"x,y\n1,2 \260C\n", kXy},
+                                                                                       {"x,c\n1,\344\n", {.labels = {"c"}}}})
+    EXPECT_THAT(file_of(text, format).error, HasSubstr("set `encoding`")) << text;
+  EXPECT_FALSE(parse_field_names("x,\344\n1,2\n", "f.csv", {}));
+  EXPECT_THAT(file_of("time,x,y,\344\n01/02/2024,1,2,a\n").error, testing::EndsWith("`dates: month-first`"));
+}
+
 TEST_F(ReadingParser, WhatIsAmbiguousFollowsTheFileOrIsAnError) {
   EXPECT_THAT(file_of("x;y\n1;2\n1.234;2\n").error, HasSubstr("f.csv:3: '1.234' may be 1.234 or 1234: set `decimal"));
   EXPECT_THAT(file_of("x,y\n\"1,234\",2\n").error, HasSubstr("`decimal"));
@@ -357,7 +404,7 @@ TEST_F(ReadingParser, WithoutAKnownNameTheTimeIsTheOneColumnThatAdvances) {
   const auto two = both_formats({"received_at", "sent_at", "x", "y"}, 3, [](int row) {
     return std::vector<std::string>{unix_time(row), unix_time(9 * row), "1", "2"};
   });
-  for (const std::string& text : two) EXPECT_THAT(file_of(text).error, HasSubstr("set `time: received_at` or `time: sent_at`"));
+  for (const std::string& text : two) EXPECT_EQ(columns_of(file_of(text)), "time: 'received_at'; not read: 'sent_at'");
   const std::string epoch = "epoch,x\n1707818400,1\n1707818401,2\n";
   EXPECT_THAT(*parse_field_names(epoch, "f.csv", {}), ElementsAre("x"));
   EXPECT_EQ(columns_of(file_of(epoch, {.width = 2})), "no time");
@@ -384,7 +431,7 @@ std::string iso_time(int seconds) {
   return "\"2024-02-13T" + two(10 + seconds / 3600) + ":" + two(seconds / 60 % 60) + ":" + two(seconds % 60) + "Z\"";
 }
 
-TEST_F(ReadingParser, DatesBeatNumbersAndThenTheMostChangesWin) {
+TEST_F(ReadingParser, DatesBeatNumbersAndThenAUsualNameOrTheFirstChangeWins) {
   using Cell = std::function<std::string(int)>;
   const Cell dates = [](int row) { return iso_time(10 * row); }, seconds = [](int row) { return unix_time(10 * row); };
   const auto batches = [](int rows) -> Cell { return [rows](int row) { return iso_time(row / rows * rows * 10); }; };
@@ -402,7 +449,7 @@ TEST_F(ReadingParser, DatesBeatNumbersAndThenTheMostChangesWin) {
       {"Recorded", dates, "Time", [](int row) { return std::to_string(30.5 + row * 7 % 5); }},
       {"Sample Time", dates, "Batch Start Time", batches(60)},
       {"received", dates, "last_start", batches(10)},
-      {"Logged At", dates, "timestamp", batches(60)},
+      {"Logged At", dates, "timestamp", batches(200)},
       {"ts", seconds, "last_start", batches(10)},
       {"timestamp", dates, "uploaded", [](int row) { return iso_time(7000 + row); }},
       {"measured", dates, "uploaded", [](int row) { return iso_time(7000 + row); }, false},
@@ -417,7 +464,7 @@ TEST_F(ReadingParser, DatesBeatNumbersAndThenTheMostChangesWin) {
         SCOPED_TRACE(text.substr(0, 200));
         const Parsed parsed = file_of(text);
         if (!is_first && !each.wins_from_behind) {
-          EXPECT_THAT(parsed.error, HasSubstr("set `time: uploaded` or `time: measured`"));
+          EXPECT_EQ(columns_of(parsed), "time: 'uploaded'; not read: 'measured'");
           continue;
         }
         ASSERT_EQ(columns_of(parsed), "time: '" + each.time + "'; not read: '" + each.other + "'");
@@ -586,19 +633,6 @@ TEST_F(ReadingParser, AMeterIsNoTime) {
          }))
       EXPECT_EQ(columns_of(file_of(text)), "no time; not read: '" + name + "'");
   EXPECT_THAT(*parse_field_names("energy_wh,x\n1200000000,1\n1200000037,2\n", "f.csv", {}), ElementsAre("energy_wh", "x"));
-
-  const auto live = [](double late_ms, std::optional<Millis> waited) {
-    Parsed parsed;
-    SourceClock clock(kXy);
-    for (const int second : {0, 1, 2})
-      parse_message(R"({"x":1,"y":2,"n":)" + unix_time(second) + "}", kXy, clock,
-                    {.at = SteadyTime(), .wall_ms = kMorningMs + late_ms, .waited = waited}, parsed.take());
-    return columns_of(parsed);
-  };
-  EXPECT_EQ(live(5000, {}), "time: 'n'");
-  EXPECT_EQ(live(1e8, Millis(1e8)), "time: 'n'");
-  EXPECT_EQ(live(1e8, {}), "no time; not read: 'n'");
-  EXPECT_EQ(live(-1e8, {}), "no time; not read: 'n'");
 }
 
 TEST_F(ReadingParser, OfTimesThatAdvanceAlikeTheFirstInTextIsTaken) {
@@ -637,7 +671,7 @@ TEST_F(ReadingParser, TheTimeIsTheColumnThatShowsIt) {
     EXPECT_EQ(file_of(table(header, "2024-02-01T00:00:00Z")).readings.at(0).time->ms, kMorningMs) << header;
   EXPECT_EQ(stream_of(table("_start,_time", "2024-02-01T00:00:00Z"), 9).readings.at(0).time->ms, kMorningMs);
   const std::string both = table("sent,received", "2024-02-01T00:00:00.1Z");
-  EXPECT_THAT(file_of(both).error, HasSubstr("set `time: sent` or `time: received`"));
+  EXPECT_EQ(columns_of(file_of(both)), "time: 'sent'; not read: 'received'");
   EXPECT_EQ(file_of(both, {.fields = {"x"}, .time = "received"}).readings.at(0).time->ms, kMorningMs);
   EXPECT_THAT(*parse_field_names(both, "f.csv", {}), ElementsAre("x", "y"));
 }

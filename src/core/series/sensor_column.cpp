@@ -12,6 +12,8 @@
 #include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/series/cells.h"
+#include "core/series/number_clock.h"
+#include "core/series/time_cells.h"
 
 namespace tideline::series {
 namespace {
@@ -69,6 +71,12 @@ bool names_fraction_of_second(std::string_view name) {
          std::ranges::count(kUnits, word) > 0;
 }
 
+// In milliseconds, for comparison with other cells of its column; NaN if it is no time.
+double position_of(const WrittenTime& time) {
+  if (time.number) return *time.number * format_of_number(*time.number, ClockKind::kUnix, time.unit_ms).unit_ms;
+  return DateOrders().first_meaning(parse_time_cell(time.text).value_or(TimeCell())).value_or(NAN);
+}
+
 }  // namespace
 
 SensorColumnCheck::Label* SensorColumnCheck::label_of(const std::string& name, bool is_field) {
@@ -109,7 +117,7 @@ void SensorColumnCheck::add(const Reading& reading) {
                                                                       : reading.possible_times.data();
   // Most files have no label, and need not parse their times twice.
   const bool needs_time = written != nullptr && (rows() == 1 || !std::ranges::all_of(labels_, &Label::is_dropped));
-  times_ms_.push_back(needs_time ? position_of(*written).value_or(NAN) : NAN);
+  times_ms_.push_back(needs_time ? position_of(*written) : NAN);
   row_bytes_ += sizeof(std::size_t) + sizeof(double);
   if (rows() <= kComparedRowsMax) {
     values_.push_back(reading.values);

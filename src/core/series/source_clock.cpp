@@ -13,19 +13,21 @@
 
 #include "core/base/text.h"
 #include "core/series/cells.h"
-#include "core/series/compact_dates.h"
 #include "core/series/number_clock.h"
 #include "core/series/time_cells.h"
 #include "core/series/time_choice.h"
 #include "core/series/time_survey.h"
+#include "core/series/time_zones.h"
 
 namespace tideline::series {
 namespace {
 
 // A sensor whose times are this close to their arrival is live, and has its clock set.
 constexpr double kPromptMs = 15 * 60'000;
-// Without later readings to look at, a shorter step back in the repeated hour is a reading out of order.
+// A shorter step back in the repeated hour is a reading out of order.
 constexpr double kSetBackMsMin = 10 * 60'000;
+// Of the steps of a sensor that reports at even intervals.
+constexpr double kJitterMs = 60'000;
 // A text with the newest reading first is parsed once for each part of this size.
 constexpr std::size_t kReversedBytesMax = 128 << 20;
 
@@ -38,9 +40,9 @@ std::size_t bytes_of(const Reading& reading) {
   return bytes + (reading.written ? reading.written->text.size() : 0);
 }
 
-// Gives the readings last to first, with their positions; those that share a time keep their order. `part_starts`: from 0.
+// Gives the readings last to first; those that share a time keep their order. `part_starts`: from 0.
 Status walk_backwards(const SourceClock::Walk& walk, const std::vector<std::size_t>& part_starts, std::size_t count,
-                      const std::function<bool(const Reading&, std::size_t)>& take) {
+                      const TakeReading& take) {
   for (std::size_t part = part_starts.size(), end = count; part-- > 0; end = part_starts[part]) {
     const std::size_t begin = part_starts[part];
     std::vector<Reading> readings;
@@ -53,7 +55,7 @@ Status walk_backwards(const SourceClock::Walk& walk, const std::vector<std::size
     for (std::size_t batch = readings.size(), batch_end = batch; batch-- > 0;) {
       if (batch > 0 && readings[batch].shares_time) continue;
       for (std::size_t i = batch; i < batch_end; ++i)
-        if (!take(readings[i], begin + i)) return {};
+        if (!take(readings[i])) return {};
       batch_end = batch;
     }
   }
@@ -86,59 +88,92 @@ struct SensorClock {
     return *ms + step + (ends_summer_time ? kHourMs : 0);
   }
 
-  RepeatedHour pass_by_arrival(const Moments& moments, double wall_ms) const {
-    if (is_prompt && std::abs(moments.first_ms - wall_ms) <= kPromptMs) return RepeatedHour::kFirst;
-    return is_prompt && std::abs(moments.second_ms - wall_ms) <= kPromptMs ? RepeatedHour::kSecond : RepeatedHour::kUnknown;
-  }
-
-  RepeatedHour pass_by_order(const Moments& moments) const {
-    const double shift_ms = moments.second_ms - moments.first_ms;
-    if (!ms || moments.first_ms - *ms > shift_ms) return RepeatedHour::kUnknown;
-    const double back_ms = *ms - moments.first_ms;
-    return back_ms >= kSetBackMsMin || (back_ms >= 0 && back_ms + step_ms >= shift_ms / 2) ? RepeatedHour::kSecond
-                                                                                           : RepeatedHour::kFirst;
+  // In the repeated hour: by the arrival, or by the step from the previous reading.
+  RepeatedHour pass_of(const Moments& moments, std::optional<double> wall_ms) const {
+    if (wall_ms && is_prompt && std::abs(moments.first_ms - *wall_ms) <= kPromptMs) return RepeatedHour::kFirst;
+    if (wall_ms && is_prompt && std::abs(moments.second_ms - *wall_ms) <= kPromptMs) return RepeatedHour::kSecond;
+    if (!ms) return RepeatedHour::kUnknown;
+    const double shift_ms = moments.second_ms - moments.first_ms, back_ms = *ms - moments.first_ms;
+    const auto is_even = [&](double to_ms) { return step_ms > 0 && std::abs(to_ms - *ms - step_ms) <= kJitterMs; };
+    if (is_even(moments.second_ms) || back_ms >= kSetBackMsMin || (back_ms >= 0 && back_ms + step_ms >= shift_ms / 2))
+      return RepeatedHour::kSecond;
+    return is_even(moments.first_ms) || -back_ms <= shift_ms ? RepeatedHour::kFirst : RepeatedHour::kUnknown;
   }
 };
 
 struct SourceClock::State {
   ReadingFormat format;
-  CompactDates compact{format};
+  TimeZones zones{format.time_zone};
   TimeChoice choice = {};
   std::unordered_map<std::size_t, SensorClock> sensors = {};  // by the hash of their names
+  // The numbers of a source decide together whether they are dates, since a counter spells one now and then.
+  std::size_t numbers = 0;
+  std::array<std::size_t, kDigitForms> spelt_dates = {};
 
   SensorClock& sensor_of(const ReadingArrival& arrival, std::string_view sensor) {
     const std::hash<std::string_view> hash;
     return sensors[31 * hash(arrival.sensor) + hash(sensor)];
   }
 
-  // `survey`: of the text in which the reading has that position, or null.
-  Status resolve(Reading& reading, const ReadingArrival& arrival, const TimeSurvey* survey, std::size_t index) {
+  // Only a file is evidence enough for the rarer forms.
+  void count_number(const WrittenTime& time, bool is_file) {
+    if (!time.number || time.unit_ms > 0 || format.clock != ClockKind::kUnknown || format.time_unit_ms > 0) return;
+    ++numbers;
+    for (std::size_t form = 0; form < (is_file ? kDigitForms : 1); ++form)
+      spelt_dates[form] += date_of_digits(time.text, form) ? 1U : 0U;
+  }
+
+  std::optional<std::size_t> digit_form() const {
+    const auto* most = std::ranges::max_element(spelt_dates);
+    // A counter spells YYMMDD for at most a month.
+    const std::size_t least = most == &spelt_dates.back() ? 32 : 1;
+    return *most >= least && 11 * *most >= 10 * numbers ? std::optional<std::size_t>(most - spelt_dates.begin()) : std::nullopt;
+  }
+
+  std::optional<TimeCell> cell_of(const WrittenTime& time) const {
+    if (!time.number) return parse_time_cell(time.text, format.dates, format.time_format);
+    const std::optional<std::size_t> form = digit_form();
+    return form ? parse_time_cell(date_of_digits(time.text, *form).value_or(""), format.dates) : std::nullopt;
+  }
+
+  // Whether the cell has one meaning, whatever the other readings are.
+  bool is_clear(const TimeCell& cell, const WrittenTime& time, const DateOrders& orders) {
+    if (cell.kind == TimeCell::Kind::kTimeOfDay) return true;
+    const Result<double> ms = orders.choose(cell, {});
+    if (!ms) return false;
+    const auto moments = zones.moments_of(cell, *ms, time.zone);
+    return moments && *moments && !(*moments)->is_repeated();
+  }
+
+  // `survey`: of the reading's text, or null.
+  Status resolve(Reading& reading, const ReadingArrival& arrival, const TimeSurvey* survey) {
     // A retained message is of any age, and is not used.
     if (!reading.written || arrival.is_retained) return {};
     // The next readings decide again.
     if (sensors.size() > 2 * kClockSensorsMax) sensors.clear();
     const WrittenTime& written = *reading.written;
     SensorClock& sensor = sensor_of(arrival, reading.sensor);
+    if (const std::optional<TimeCell> cell = cell_of(written)) return resolve_cell(sensor, *cell, reading, arrival, survey);
     if (written.number) {
       const ClockKind kind = survey != nullptr && survey->is_uptime(reading.sensor) ? ClockKind::kUptime : format.clock;
       reading.time = sensor.numbers.read(*written.number, kind, format.time_unit_ms > 0 ? format.time_unit_ms : written.unit_ms,
                                          arrival, survey != nullptr);
-    } else if (const std::optional<TimeCell> cell = parse_time_cell(written.text, format.dates)) {
-      return resolve_cell(sensor, *cell, reading, arrival, survey, index);
     }
     if (!reading.time)
       add_fault(reading, ReadingFault::kMalformed,
-                fmt::format("expected a time such as 2024-01-31T10:00:00Z or a number, found '{}' (`time: none` ignores times)",
+                fmt::format("expected a time such as {}, found '{}' (set `time_format`; `time: none` ignores times)",
+                            format.time_format.empty() ? "2024-01-31T10:00:00Z or a number" : printable(format.time_format),
                             printable(written.text, 40)));
     return {};
   }
 
   Status resolve_cell(SensorClock& sensor, const TimeCell& cell, Reading& reading, const ReadingArrival& arrival,
-                      const TimeSurvey* survey, std::size_t index) {
+                      const TimeSurvey* survey) {
     const std::string& text = reading.written->text;
-    const auto malformed = [&](const std::string& why) {
+    const auto reject = [&](bool refuses_text, const std::string& why) -> Status {
+      if (refuses_text) return Error{ErrorCode::kInvalidArgument, why};
       add_fault(reading, ReadingFault::kMalformed, why);
-      return Status();
+      return {};
     };
     std::optional<TimeCell> previous = std::exchange(sensor.cell, cell);
     if (previous && previous->kind != cell.kind) previous.reset();
@@ -147,25 +182,25 @@ struct SourceClock::State {
       return {};
     }
     DateOrders& orders = sensor_of(arrival, {}).orders;
-    if (survey != nullptr) orders = survey->orders();
-    // One of the two dates is wrong, and must not hold up a stream for good.
-    if (survey == nullptr && !orders.narrow(cell, previous, arrival.wall_ms))
-      return malformed(std::exchange(orders, DateOrders()).why_unfit(text));
-    const std::optional<double> ms = orders.choose(cell);
-    if (!ms) return Error{ErrorCode::kInvalidArgument, orders.why_ambiguous(cell, text)};
-    TIDELINE_TRY(const std::optional<int> zone, zone_of(cell, *reading.written, format));
-    const std::optional<Moments> moments = moments_of(cell, *ms, zone);
-    if (!moments) return malformed(why_skipped(text));
-
-    RepeatedHour pass = !moments->is_repeated() ? RepeatedHour::kFirst
-                        : survey != nullptr     ? survey->pass_of(index)
-                                                : RepeatedHour::kUnknown;
-    if (pass == RepeatedHour::kUnknown && survey == nullptr && arrival.wall_ms)
-      pass = sensor.pass_by_arrival(*moments, *arrival.wall_ms);
-    // The survey of a file has seen all that its order shows.
-    if (pass == RepeatedHour::kUnknown && (survey == nullptr || arrival.at)) pass = sensor.pass_by_order(*moments);
+    if (survey != nullptr) {
+      orders = survey->orders();
+    } else if (const Status fits = orders.narrow(cell, previous, arrival.wall_ms, text); !fits) {
+      // One of the two dates is wrong, and must not hold up a stream for good.
+      orders = DateOrders();
+      return reject(false, fits.error().message);
+    }
+    TIDELINE_TRY(const double ms, orders.choose(cell, text));
+    TIDELINE_TRY(const std::optional<Moments> moments, zones.moments_of(cell, ms, reading.written->zone));
+    if (!moments) return reject(survey != nullptr, fmt::format("'{}' {}", printable(text), why_no_moment(cell)));
+    RepeatedHour pass = RepeatedHour::kFirst;
+    if (moments->is_repeated()) pass = sensor.pass_of(*moments, survey == nullptr ? arrival.wall_ms : std::nullopt);
     if (pass == RepeatedHour::kUnknown) pass = format.repeated_hour;
-    if (pass == RepeatedHour::kUnknown) return malformed(why_repeated(text));
+    if (pass == RepeatedHour::kUnknown)
+      return reject(
+          survey != nullptr && !arrival.at,
+          fmt::format("'{}' occurs twice as summer time ends, and earlier readings do not show which is meant: set "
+                      "`repeated_hour: first` or `repeated_hour: second`, or `time_zone` for a clock without summer time",
+                      printable(text)));
     reading.time = sensor.advance(pass == RepeatedHour::kFirst ? moments->first_ms : moments->second_ms, true);
     reading.time->is_day = !cell.has_time_of_day;
     sensor.is_prompt = arrival.wall_ms && std::abs(reading.time->ms - *arrival.wall_ms) <= kPromptMs;
@@ -182,53 +217,29 @@ SourceClock::~SourceClock() = default;
 
 Status SourceClock::resolve(Reading& reading, const ReadingArrival& arrival) {
   state_->choice.observe(reading, arrival);
-  if (!reading.possible_times.empty()) {
-    if (const auto time = state_->choice.time()) take_time(reading, *time);
-  }
-  state_->compact.count(reading, false);
-  state_->compact.convert(reading);
-  return state_->resolve(reading, arrival, nullptr, 0);
+  state_->choice.apply(reading);
+  if (reading.written) state_->count_number(*reading.written, false);
+  return state_->resolve(reading, arrival, nullptr);
 }
 
 Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const ReadingArrival& arrival, const TakeReading& take) {
-  // Most texts leave nothing to choose, so the first walk serves the survey too. Otherwise it ends with an error.
-  bool is_first = true, has_choice = false;
-  const Walk observing = [&](const TakeReading& each) -> Status {
-    if (!std::exchange(is_first, false)) return walk(each);
-    bool has_possible_times = false;
-    TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
-      has_possible_times = has_possible_times || !reading.possible_times.empty();
-      if (!arrival.is_retained) state_->choice.observe(reading, arrival);
-      return has_possible_times || each(reading);
-    }));
-    has_choice = has_possible_times;
-    return has_choice ? Error{ErrorCode::kCancelled, {}} : Status();
+  State& state = *state_;
+  if (state.sensors.size() > 2 * kClockSensorsMax) state.sensors.clear();
+  TimeSurvey survey(state.format, arrival, state.sensor_of(arrival, {}).orders);
+  bool is_clear = true, has_choice = false;
+  const TakeReading add_to_survey = [&](const Reading& reading) {
+    const std::optional<TimeCell> cell = reading.written ? state.cell_of(*reading.written) : std::nullopt;
+    if (reading.written) survey.add(reading, cell);
+    is_clear = is_clear && (!cell || state.is_clear(*cell, *reading.written, survey.orders()));
+    return true;
   };
-  Status resolved = resolve_written(observing, name, arrival, take);
-  if (!has_choice) return resolved;
-  // A live source cannot be refused as a whole.
-  if (const Status checked = state_->choice.check(); !checked && !arrival.at) return at_line(checked.error(), name, 0);
-  const std::optional<std::string> time = state_->choice.time();
-  const Walk with_time = [&](const TakeReading& each) {
-    return walk([&](Reading reading) {
-      take_time(reading, *time);
-      return each(reading);
-    });
-  };
-  return resolve_written(time ? with_time : walk, name, arrival, take);
-}
-
-Status SourceClock::resolve_written(const Walk& walk, std::string_view name, const ReadingArrival& arrival,
-                                    const TakeReading& take) {
-  if (state_->sensors.size() > 2 * kClockSensorsMax) state_->sensors.clear();
-  DateOrders& known = state_->sensor_of(arrival, {}).orders;
-  TimeSurvey survey(state_->format, arrival, known);
   Reading current;
   std::size_t count = 0, part_bytes = 0;
   std::vector<std::size_t> part_starts{0};
+  // Most texts leave no column to choose and have no digits that spell dates, so this walk serves the survey too.
   TIDELINE_CHECK_OK(walk([&](const Reading& reading) {
-    survey.add(reading);
-    state_->compact.count(reading, !arrival.at);
+    has_choice = has_choice || !reading.possible_times.empty();
+    if (!arrival.is_retained) state.choice.observe(reading, arrival);
     if (count == 0) current = reading;
     if (part_bytes > kReversedBytesMax && !reading.shares_time) {
       part_starts.push_back(count);
@@ -236,47 +247,53 @@ Status SourceClock::resolve_written(const Walk& walk, std::string_view name, con
     }
     part_bytes += bytes_of(reading);
     ++count;
-    return true;
+    if (!has_choice && reading.written) state.count_number(*reading.written, !arrival.at);
+    return has_choice || add_to_survey(reading);
   }));
-  // Most messages are one reading of a stream.
-  if (count == 1 && arrival.at) {
-    state_->compact.convert(current);
-    if (const Status resolved = state_->resolve(current, arrival, nullptr, 0); !resolved)
-      return at_line(resolved.error(), name, current.line);
-    (void)take(current);
-    return {};
-  }
-  const Walk with_dates = [&](const TakeReading& each) {
+  const Walk with_choice = [&](const TakeReading& each) {
     return walk([&](Reading reading) {
-      state_->compact.convert(reading);
+      state.choice.apply(reading);
       return each(reading);
     });
   };
-  const Walk& converted = state_->compact.are_dates() ? with_dates : walk;
-  const auto survey_again = [&] {
-    survey = TimeSurvey(state_->format, arrival, survey.orders());
-    return converted([&](const Reading& reading) {
-      survey.add(reading);
-      return true;
-    });
+  const Walk& chosen = has_choice ? with_choice : walk;
+  const auto count_number = [&](const Reading& reading) {
+    if (reading.written) state.count_number(*reading.written, !arrival.at);
+    return true;
   };
-  if (state_->compact.are_dates()) TIDELINE_CHECK_OK(survey_again());
-  if (survey.needs_repeat()) TIDELINE_CHECK_OK(survey_again());
-  if (Status finished = survey.finish(name); !finished) {
-    // The sender may have corrected its format.
-    known = DateOrders();
-    return finished;
+  // Most messages are one reading of a stream.
+  if (count == 1 && arrival.at) {
+    state.choice.apply(current);
+    if (has_choice) count_number(current);
+    const Status resolved = state.resolve(current, arrival, nullptr);
+    if (resolved) (void)take(current);
+    return resolved ? resolved : at_line(resolved.error(), name, current.line);
   }
-  Status resolved;
-  const auto give = [&](const Reading& reading, std::size_t index) {
-    current = reading;
-    resolved = state_->resolve(current, arrival, &survey, index);
-    return resolved && take(current);
+  if (has_choice) TIDELINE_CHECK_OK(chosen(count_number));
+  if (has_choice || std::ranges::max(state.spelt_dates) > 0) {
+    survey = TimeSurvey(state.format, arrival, state.sensor_of(arrival, {}).orders);
+    TIDELINE_CHECK_OK(chosen(add_to_survey));
+  }
+  const auto give = [&](const TakeReading& to) -> Status {
+    Status resolved;
+    const TakeReading each = [&](const Reading& reading) {
+      current = reading;
+      resolved = state.resolve(current, arrival, &survey);
+      return resolved && to(current);
+    };
+    TIDELINE_CHECK_OK(survey.is_newest_first() ? walk_backwards(chosen, part_starts, count, each) : chosen(each));
+    return resolved ? resolved : at_line(resolved.error(), name, current.line);
   };
-  std::size_t index = 0;
-  TIDELINE_CHECK_OK(survey.is_newest_first() ? walk_backwards(converted, part_starts, count, give)
-                                             : converted([&](const Reading& reading) { return give(reading, index++); }));
-  return resolved ? resolved : at_line(resolved.error(), name, current.line);
+  Status checked = survey.check(name);
+  if (checked && !is_clear) {
+    // A trial finds an error before any reading is given.
+    auto known = std::exchange(state.sensors, {});
+    checked = give([](const Reading&) { return true; });
+    state.sensors = std::move(known);
+  }
+  // The sender may correct its format.
+  if (!checked) state.sensor_of(arrival, {}).orders = DateOrders();
+  return checked ? give(take) : checked;
 }
 
 }  // namespace tideline::series

@@ -29,9 +29,6 @@ class SourceClock {
   Status resolve_all(const Walk& walk, std::string_view name, const ReadingArrival& arrival, const TakeReading& take);
 
  private:
-  // resolve_all() once the time's column is chosen.
-  Status resolve_written(const Walk& walk, std::string_view name, const ReadingArrival& arrival, const TakeReading& take);
-
   struct State;
   const std::unique_ptr<State> state_;
 };

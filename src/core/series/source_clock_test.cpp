@@ -109,16 +109,20 @@ TEST_F(SourceTimes, OrderResolvesSummerTime) {
       EXPECT_EQ(times_of_file(backwards(texts)).seconds, moments) << step;
       EXPECT_EQ(times_of_messages(texts).seconds, moments) << step;
     }
-  // Files that end in the first pass, begin in the second, or are irregular.
-  for (const Seconds& moments : {every(300, kAutumn - 7200, kAutumn - 900), every(300, kAutumn + 900, kAutumn + 7200),
-                                 Seconds{kAutumn - 2700, kAutumn - 2400, kAutumn + 900, kAutumn + 1000}})
+  // Files that end in the first pass, or are irregular.
+  for (const Seconds& moments : {every(300, kAutumn - 7200, kAutumn - 900),
+                                 Seconds{kAutumn - 4000, kAutumn - 2700, kAutumn - 2400, kAutumn + 500, kAutumn + 1000}})
     EXPECT_EQ(times_of_file(local_texts(moments)).seconds, moments);
+  // The setting gives the pass in which a file begins.
+  const Seconds both = every(300, kAutumn - 900, kAutumn + 7200);
+  EXPECT_THAT(times_of_file(local_texts(both)).problem, testing::HasSubstr("set `repeated_hour: first`"));
+  EXPECT_EQ(times_of_file(local_texts(both), {.repeated_hour = RepeatedHour::kFirst}).seconds, both);
 }
 
 TEST_F(SourceTimes, SpacingResolvesSparseReadingsOfTheRepeatedHour) {
   for (const double step : {2700, 5400, 7200, 10'800, 21'600})
     for (const double within : {kAutumn - 3600, kAutumn - 1800, kAutumn, kAutumn + 1800}) {
-      const Seconds moments = every(step, within - 2 * step, within + 2 * step);
+      const Seconds moments = every(step, within - 3 * step, within + 2 * step);
       EXPECT_EQ(times_of_file(local_texts(moments)).seconds, moments) << step;
       EXPECT_EQ(times_of_file(backwards(local_texts(moments))).seconds, moments) << step;
     }
@@ -135,13 +139,14 @@ TEST_F(SourceTimes, AColumnOfDigitsIsDatesOrNumbersThroughout) {
   EXPECT_EQ(times_of_file({"2024013110"}, {.clock = ClockKind::kUnix}).seconds, Seconds{2'024'013'110});
 }
 
-TEST_F(SourceTimes, SixDigitsAreDaysIfTheyStepOverTheEndOfAMonth) {
-  const Seconds days = times_of_file({"2026-02-27", "2026-02-28", "2026-03-01"}).seconds;
-  ASSERT_EQ(days.size(), 3U);
-  EXPECT_EQ(times_of_file({"260227", "260228", "260301"}).seconds, days);
-  EXPECT_EQ(times_of_file({"260301", "260228", "260227"}).seconds, days);
-  EXPECT_EQ(times_of_file({"260127", "260227", "260327"}).dated, "uuu");
-  EXPECT_EQ(times_of_file({"260228", "260301", "260374"}).dated, "uuu");
+TEST_F(SourceTimes, SixDigitsAreDaysIfTheyOutlastAMonth) {
+  const Seconds days = every(86'400, kWinter, kWinter + 40 * 86'400), few = every(86'400, kWinter, kWinter + 86'400);
+  EXPECT_EQ(times_of_file(local_texts(days, "%y%m%d")).seconds, days);
+  EXPECT_EQ(times_of_file(backwards(local_texts(days, "%y%m%d"))).seconds, days);
+  EXPECT_EQ(times_of_file(numbers(260'101, 1, 40)).dated, std::string(40, 'u'));
+  EXPECT_EQ(times_of_file(local_texts(few, "%y%m%d")).dated, "uu");
+  EXPECT_EQ(times_of_file(local_texts(few, "%y%m%d"), {.time_format = "%y%m%d"}).seconds, few);
+  EXPECT_EQ(times_of_file(local_texts(few, "%y%m%d"), {.time = "{time}", .dates = DateOrder::kYearFirst}).seconds, few);
 }
 
 TEST_F(SourceTimes, CompactDatesAreDatesInJsonAndInMessages) {
@@ -284,6 +289,12 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
                                     {"Date Time GMT-05:00", 6},
                                     {"outcome at", 0},
                                     {"mgmt_time", 0},
+                                    {"segmt_time", 0},
+                                    {"LAST_EVENT", 0},
+                                    {"Time (CET)", 0},
+                                    {"Time (+02:00)", -1},
+                                    {"Time (America/New_York)", 6},
+                                    {"Time (Etc/GMT+5)", 6},
                                     {"dateutc", 1},
                                     {"OBSTIMEUTC", 1},
                                     {"starttimegmt", 1},
@@ -295,12 +306,72 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
             (Seconds{kWinter, kWinter + 60}));
   EXPECT_EQ(times_of_file({"2024-02-02,00:00-12:00", "2024-02-02,12:00-00:00"}, {}, "date,time").seconds,
             (Seconds{kWinter, kWinter + 43'200}));
-  for (const char* name : {"Time (GMT/BST)", "Time (UTC+9.5)", "Time (Etc/GMT+5)", "UTC at end", "segmt_time"}) {
+  for (const char* name : {"Time (GMT/BST)", "Time (UTC+9.5)", "UTC at end", "Time (EST)", "time_pst", "Time [ET]",
+                           "Time (Europe/Prag)", "Time (Eastern)", "Time (UTC+25)"}) {
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, name).problem, testing::HasSubstr("set `time_zone`")) << name;
-    EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.zone_minutes = kLocalZone}, name).seconds, Seconds{kWinter}) << name;
+    EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.time_zone = "local"}, name).seconds, Seconds{kWinter}) << name;
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {.time = "{1}"}, name).problem, testing::HasSubstr("unclear")) << name;
   }
-  EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.zone_minutes = 60}, "time_utc").seconds, Seconds{kWinter});
+  EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.time_zone = "+01:00"}, "time_utc").seconds, Seconds{kWinter});
+}
+
+TEST_F(SourceTimes, ANamedZoneHasItsOwnSummerTime) {
+  for (const double change : {kAutumn, kSpring}) {
+    const Seconds moments = every(900, change - 7200, change + 7200);
+    ::setenv("TZ", "Europe/Prague", 1);
+    ::tzset();
+    const Texts plain = local_texts(moments), abbreviated = local_texts(moments, "%a %b %e %T %Z %Y");
+    ::setenv("TZ", "America/Chicago", 1);
+    EXPECT_EQ(times_of_file(plain, {.time_zone = "Europe/Prague"}, "Time (CET)").seconds, moments);
+    EXPECT_EQ(times_of_file(plain, {}, "Time (Europe/Prague)").seconds, moments);
+    EXPECT_EQ(times_of_messages(plain, 0.001, kAutumn + 1e7, {.time_zone = "Europe/Prague"}).seconds, moments);
+    EXPECT_EQ(times_of_file(abbreviated, {.time_zone = "Europe/Prague"}).seconds, moments);
+    const Times refused = times_of_file(abbreviated);
+    EXPECT_THAT(refused.problem, testing::HasSubstr("CEST 2024' has an unclear zone: set `time_zone`"));
+    EXPECT_EQ(refused.seconds, Seconds());
+  }
+}
+
+TEST_F(SourceTimes, ACellMayStateItsZone) {
+  for (const char* cell :
+       {"Fri Feb  2 00:00:00 CET 2024", "Thu Feb 01 23:00:00 UTC 2024", "2024-02-01 18:00:00 EST",
+        "2024-02-02 08:00:00.000 +0900 JST", "2024-02-02T08:00+09:00[Asia/Tokyo]", "2024-02-02 08:00 Asia/Tokyo",
+        "Fri Feb 02 2024 08:00:00 GMT+0900 (Japan Standard Time)", "2024-02-01 24:00"})
+    EXPECT_EQ(times_of_file({cell}).seconds, Seconds{kWinter}) << cell;
+  for (const char* cell : {"2024-02-02 00:00 CEST", "2024-02-02 00:00 IST", "2024-02-02 00:00 Asia/Tokio"})
+    EXPECT_THAT(times_of_file({cell}).problem, testing::HasSubstr("has an unclear zone")) << cell;
+}
+
+TEST_F(SourceTimes, APatternReadsOtherSpellings) {
+  const Seconds moments = every(610, kWinter - 6100, kWinter);
+  for (const char* pattern : {"%d/%b/%Y:%H:%M:%S %z", "%H:%M:%S %d.%m.%Y", "%Y\u5e74%m\u6708%d\u65e5 %H\u65f6%M\u5206%S\u79d2",
+                              "%d%m%y%H%M%S", "%s", "%m.%d.%y %I.%M.%S %p"}) {
+    const ReadingFormat format{.time_format = pattern};
+    EXPECT_TRUE(is_time_format(pattern)) << pattern;
+    EXPECT_EQ(times_of_file(local_texts(moments, pattern), format, "any").seconds, moments) << pattern;
+    EXPECT_EQ(times_of_messages(local_texts(moments, pattern), 0.001, kAutumn, format).seconds, moments) << pattern;
+  }
+  EXPECT_EQ(times_of_file({"02|02|2024,0h0.25"}, {.time = "{1} {2}", .time_format = "%d|%m|%Y %Hh%M.%f"}, "day,at").seconds,
+            Seconds{kWinter + 0.25});
+  EXPECT_EQ(times_of_file({"23h59", "00h01"}, {.time_format = "%Hh%M"}).seconds, (Seconds{86'340, 86'460}));
+  EXPECT_THAT(times_of_file({"2024-02-02"}, {.time_format = "%d.%m.%Y"}).problem,
+              testing::HasSubstr("no column has times that fit"));
+  EXPECT_THAT(times_of_messages({"2024-02-02"}, 1, kAutumn, {.time_format = "%d.%m.%Y"}).problem,
+              testing::HasSubstr("`time_format`"));
+}
+
+TEST_F(SourceTimes, SettingsThatCannotWorkAreRefused) {
+  for (const char* keys :
+       {"time_format: '%b %d %T'", "time_format: '%F %I:%M'", "time_format: '%F %T %Z'", "time_format: yyyy-MM-dd",
+        "time_format: '%Y-%m'", "time_format: ''", "{time_format: '%F', dates: day-first}", "time_zone: Europe/Prag",
+        "time_zone: ../zoneinfo/UTC", "time_zone: ''", "time_zone: '+15:00'", "encoding: klingon", "encoding: ''",
+        "encoding: latin1//IGNORE"}) {
+    const auto yaml = parse_yaml(keys, "keys");
+    auto map = yaml->map();
+    ReadingFormat format;
+    ReadingRules rules;
+    EXPECT_FALSE(read_reading_keys(*map, format, rules)) << keys;
+  }
 }
 
 TEST_F(SourceTimes, AnHourThatOrderCannotResolveNeedsASettingOrItsArrival) {
@@ -309,7 +380,7 @@ TEST_F(SourceTimes, AnHourThatOrderCannotResolveNeedsASettingOrItsArrival) {
   EXPECT_THAT(times_of_file(texts).problem, testing::StartsWith("f.csv:2: '27.10.2024 02:05:00' occurs twice"));
   EXPECT_THAT(times_of_messages(texts).problem, testing::HasSubstr("set `repeated_hour: first`"));
   EXPECT_EQ(times_of_file(texts, {.repeated_hour = RepeatedHour::kSecond}).seconds, moments);
-  EXPECT_EQ(times_of_file(texts, {.zone_minutes = 60}).seconds, moments);
+  EXPECT_EQ(times_of_file(texts, {.time_zone = "+01:00"}).seconds, moments);
   EXPECT_EQ(times_of_messages(texts, 300, moments[0]).seconds, moments);
   EXPECT_THAT(times_of_file({"31.03.2024 01:30", "31.03.2024 02:30"}).problem, testing::HasSubstr("`time_zone`"));
 }
@@ -391,7 +462,8 @@ TEST_F(SourceTimes, SettingsAreWrittenAsTheyAreRead) {
   const ReadingFormat format{.dates = DateOrder::kYearFirst,
                              .clock = ClockKind::kUptime,
                              .time_unit_ms = 1e-3,
-                             .zone_minutes = -210,
+                             .time_zone = "-03:30",
+                             .encoding = "latin1",
                              .repeated_hour = RepeatedHour::kSecond};
   const ReadingRules rules{.on_invalid = OnInvalid::kJoin, .max_age = Millis(90'000)};
   std::string text;

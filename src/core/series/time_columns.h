@@ -2,40 +2,30 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
-#include "core/series/cells.h"
-#include "core/series/csv_layout.h"
+#include "core/series/reading.h"
+#include "core/series/time_parts.h"
 
 namespace tideline::series {
 
-using Cells = std::vector<std::string>;
-
-// Whether most of the column's filled cells are of that kind.
-template <typename Kind>
-bool is_column_of(const std::vector<Cells>& data, std::size_t column, const Kind& is_kind) {
-  std::size_t filled = 0, fitting = 0;
-  for (const Cells& cells : data) {
-    if (column >= cells.size() || cells[column].empty()) continue;
-    ++filled;
-    fitting += is_kind(cells[column]) ? 1U : 0U;
-  }
-  return 2 * fitting > filled;
-}
-
-// Finds the candidates for the time, and sets `layout.time` to TimeChoice's choice in `data`, the first rows. If it is set
-// already, only joins the columns that complete it.
-void find_time(const std::vector<Cells>& data, const ReadingFormat& format, CsvLayout& layout);
-// One candidate's time in a row.
-WrittenTime possible_time_of(const Cells& row, const std::vector<TimePiece>& pieces, NumberReader numbers);
-
-struct KeyText {
+// A column or key that has no other use.
+struct FreeColumn {
   std::string name;
-  std::string text;
-  bool is_string = false;
+  std::size_t position = 0;
+  std::vector<std::string> cells = {};  // the filled ones of the first rows
+  bool is_json_number = false;
+  bool is_named = false;  // it counts as having a usual name
 };
-// The key `name` with those of `keys` that complete it.
-std::vector<TimePiece> complete_time_key(const std::string& name, const std::vector<KeyText>& keys, const ReadingFormat& format);
+
+struct TimePlaces {
+  std::optional<TimePlace> presumed;
+  std::vector<TimePlace> possible;  // for TimeChoice, by preference; empty if there is nothing to choose
+};
+// `stated`: the column that `time` names. `presumes_dates`: also those under an unusual name, before they have changed.
+TimePlaces find_times(const std::vector<FreeColumn>& columns, std::optional<std::size_t> stated, bool presumes_dates,
+                      const ReadingFormat& format);
 
 }  // namespace tideline::series

@@ -2,26 +2,18 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "core/series/reading.h"
+
 namespace tideline::series {
 
-enum class TimePart : std::uint8_t { kNone, kTimeOfDay, kHour, kMinute, kSecond };
-
-// One or more digits, and nothing else.
-bool is_whole_number(std::string_view text);
-// By the name's first word, as in "hour_of_day" or "Hour (PST)".
-TimePart time_part_of_name(std::string_view name);
-// A time of day that is written as "18", "6 PM", "1800", "180000", "18.00" or "18.00.00", in its usual spelling. Unless `digits`
-// is 0, a whole number has that many once its leading zeros are added.
-std::optional<std::string> with_colons(std::string_view cell, std::size_t digits);
-// "2024-01-31 00:00:00" and "1706659200000" as "2024-01-31"; anything else is unchanged.
-std::string without_midnight(std::string_view cell);
+// The end of a message about readings that share a day.
+inline constexpr std::string_view kJoinTimeAdvice = R"(add the time of day by its name, as in `time: "{Date} {Time}"`)";
 
 // Fixed text, and the column or key that follows it.
 struct TimePiece {
@@ -33,14 +25,23 @@ struct TimePiece {
 };
 // Of a pattern such as "{Date} {Time:6} UTC"; empty for text without a name in braces.
 std::vector<TimePiece> parse_time_pattern(std::string_view pattern);
-// The pieces with their cells, in a spelling for parse_time_cell().
-std::string join_time(const std::vector<TimePiece>& pieces, const std::function<std::string(const TimePiece&)>& cell_of);
-// Their names, such as "Date + Time".
-std::string names_of(const std::vector<TimePiece>& pieces);
-// The zone that one of their names states.
-std::optional<int> zone_of_names(const std::vector<TimePiece>& pieces);
 
-// The end of a message about readings that share a day.
-inline constexpr std::string_view kJoinTimeAdvice = R"(add the time of day by its name, as in `time: "{Date} {Time}"`)";
+// Where a row has a time.
+struct TimePlace {
+  TimePlace(std::vector<TimePiece> all, const ReadingFormat& format);
+  // The pieces with their cells. `number` is left to the caller, for a text that is_number() accepts.
+  WrittenTime read(const std::function<std::string(const TimePiece&)>& cell_of) const;
+  bool is_number(std::string_view text) const;
+
+  std::vector<TimePiece> pieces;
+  WrittenTime common;  // to all rows
+  bool is_verbatim;    // `time_format` reads it
+  bool is_joined;      // from parts that may need another spelling
+};
+
+// "18", "6 PM", "1800", "180000", "18.00" or "18.00.00" in the usual spelling of a time of day.
+std::optional<std::string> with_colons(std::string_view cell);
+// "2024-01-31 00:00:00" and "1706659200000" as "2024-01-31", "240131" as "24/01/31"; anything else is unchanged.
+std::string plain_day(std::string_view cell);
 
 }  // namespace tideline::series

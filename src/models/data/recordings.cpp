@@ -221,9 +221,9 @@ class WindowWalk {
     };
     auto parsed = series::parse_readings(text, path, format_, take_reading);
     // Windows need no dates, so times that do not fit the local summer time are those of a clock without it.
-    if (!parsed && status && windows.counts().read == 0 && !format_.zone_minutes) {
+    if (!parsed && status && windows.counts().read == 0 && format_.time_zone.empty()) {
       series::ReadingFormat without_summer_time = format_;
-      without_summer_time.zone_minutes = 0;
+      without_summer_time.time_zone = "UTC";
       parsed = series::parse_readings(text, path, without_summer_time, take_reading);
     }
     TIDELINE_CHECK_OK(status);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
+#include "core/base/csv_cells.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "models/output/label_lines.h"
@@ -26,6 +27,8 @@ constexpr std::string_view kTableSeparators = "\t;|,";
 constexpr std::size_t kHeaderRowsMax = 20;
 // Later columns are not kept, so that a row of separators takes no memory.
 constexpr std::size_t kTableColumnsMax = 64;
+// Of a row whose quoted cells have line ends.
+constexpr std::size_t kTableRowLinesMax = 64;
 
 // In the order of preference.
 constexpr std::array<std::string_view, 13> kNameTitles{"display_name", "displayname", "name",   "class_name", "classname",
@@ -38,7 +41,7 @@ struct TableRow {
   std::vector<std::string> cells;
   std::size_t line = 0;
   bool follows_gap = false;  // an empty row stands above it
-  bool is_unclosed = false;  // the text ends inside its quotes
+  bool is_unclosed = false;  // it ends inside its quotes
 
   std::string_view cell(std::size_t column) const { return column < cells.size() ? std::string_view(cells[column]) : ""; }
   std::size_t filled() const { return cells.size() - static_cast<std::size_t>(std::count(cells.begin(), cells.end(), "")); }
@@ -47,35 +50,21 @@ struct TableRow {
   }
 };
 
-// Takes one row off `text`, as in RFC 4180: a cell in double quotes may hold separators and line ends, and "" stands for a quote.
+// Takes one row off `text`. A cell in quotes may hold line ends.
 TableRow take_row(std::string_view& text, char separator, std::size_t& line) {
   TableRow row{.cells = {}, .line = line};
-  std::string cell;
-  const auto end_cell = [&] {
-    if (row.cells.size() < kTableColumnsMax) row.cells.emplace_back(trimmed(cell));
-    cell.clear();
+  const auto split_to = [&](std::size_t end) { return split_cells(text.substr(0, end), separator, row.cells, kTableColumnsMax); };
+  std::size_t end = text.find('\n');
+  // If a quote at its end makes the line well-formed, it ends inside a cell.
+  const auto is_open = [&] {
+    return !split_to(end) && split_cells(std::string(text.substr(0, end)) + '"', separator, row.cells, kTableColumnsMax);
   };
-  bool is_quoted = false, is_blank = true;
-  std::size_t i = 0;
-  for (; i < text.size() && (is_quoted || text[i] != '\n'); ++i) {
-    if (text[i] == '"' && is_quoted && text.substr(i + 1).starts_with('"')) {
-      cell += text[i++];
-    } else if (text[i] == '"' && (is_quoted || is_blank)) {
-      is_quoted = !is_quoted;
-      is_blank = false;
-    } else if (text[i] == separator && !is_quoted) {
-      end_cell();
-      is_blank = true;
-    } else {
-      cell += text[i];
-      is_blank = is_blank && text[i] == ' ';
-      if (text[i] == '\n') ++line;
-    }
-  }
-  end_cell();
-  row.is_unclosed = is_quoted;
-  text.remove_prefix(std::min(i + 1, text.size()));
-  ++line;
+  for (std::size_t lines = 1; (row.is_unclosed = is_open()) && end < text.size() && lines < kTableRowLinesMax; ++lines)
+    end = text.find('\n', end + 1);
+  (void)split_to(end);
+  for (std::string& cell : row.cells) cell = std::string(trimmed(cell));
+  line += 1 + static_cast<std::size_t>(std::ranges::count(text.substr(0, end), '\n'));
+  text.remove_prefix(std::min(end, text.size() - 1) + 1);
   return row;
 }
 
@@ -300,7 +289,8 @@ Result<std::vector<NamedClass>> classes_of_table(std::string_view text, std::str
   const std::vector<TableRow> all = rows_of(text, shape.separator, kRowsMax + 1);
   if (all.empty()) return std::vector<NamedClass>();
   if (all.size() > kRowsMax) return refusal(name, all.back().line, fmt::format("more than {} labels", limits::kLabelsMax));
-  if (all.back().is_unclosed) return refusal(name, all.back().line, "a quote begins in this row and is never closed");
+  if (const auto open = std::ranges::find_if(all, &TableRow::is_unclosed); open != all.end())
+    return refusal(name, open->line, "a quote begins in this row and is never closed");
   // Further down in a list, "name" or "label" is a class.
   const bool has_header = shape.header && (*shape.header < 2 || all[*shape.header].follows_gap || !is_plain_list(all, text));
   if (!has_header) {

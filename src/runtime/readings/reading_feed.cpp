@@ -12,6 +12,7 @@
 #include "core/base/log.h"
 #include "core/platform/wall_time.h"
 #include "core/series/reading_parser.h"
+#include "core/series/time_cells.h"
 #include "runtime/readings/field_topics.h"
 #include "runtime/readings/stored_windows.h"
 #include "runtime/sinks/mqtt_connection.h"
@@ -54,12 +55,15 @@ StoredFeed::Definition definition_of(const series::ReadingSource& source, const 
   // All that decides which windows a file has.
   const series::ReadingFormat& format = source.format;
   const series::ReadingRules& rules = source.rules;
+  const std::optional<int> minutes = format.time_zone == "local" ? -24 * 60 : series::offset_minutes(format.time_zone);
+  const std::string zone = minutes || format.time_zone.empty() ? std::to_string(minutes.value_or(-1)) : format.time_zone;
   window += fmt::format("\n{}\n{} {} {} {} {} {} {} {} {} {} {}", origin, format.time, static_cast<int>(format.decimal),
-                        static_cast<int>(format.dates), static_cast<int>(format.clock), format.time_unit_ms,
-                        format.zone_minutes.value_or(-1), signal.hop, rules.gap.value_or(Millis(-1)).count(),
-                        static_cast<int>(rules.on_invalid), rules.rate_hz, rules.max_age.value_or(Millis(-1)).count());
+                        static_cast<int>(format.dates), static_cast<int>(format.clock), format.time_unit_ms, zone, signal.hop,
+                        rules.gap.value_or(Millis(-1)).count(), static_cast<int>(rules.on_invalid), rules.rate_hz,
+                        rules.max_age.value_or(Millis(-1)).count());
   for (const series::ValueRange& range : rules.ranges) window += fmt::format(" {} {}", range.min, range.max);
   if (!rules.first.empty()) window += "\n" + rules.first;
+  if (!format.time_format.empty()) window += "\n" + format.time_format;
   return {StoredFeed::Keeps::kPosition, sha256(origin).hex(), sha256(window).hex()};
 }
 

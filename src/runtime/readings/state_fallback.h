@@ -26,7 +26,7 @@ inline series::ReadingFormat with_state_if_needed(std::string_view recording, co
   known.insert(known.end(),
                {"entity_id", "last_changed", "last_updated", "last_reported", "attributes", "friendly_name",
                 "unit_of_measurement", "device_class", "state_class", "icon", "context", "id", "parent_id", "user_id"});
-  if (!series::has_only_names(recording, "state", known)) return format;
+  if (!series::has_only_names(recording, format.encoding, "state", known)) return format;
   series::ReadingFormat state = format;
   state.fields = {"state"};
   // Otherwise the error should name the model's own field.

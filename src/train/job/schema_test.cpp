@@ -448,7 +448,7 @@ TEST_F(Schema, HasTheKeysOfRecordingsAndRegression) {
   Json job = base();
   job["data"] = Json::parse(R"({"train": "csv:d", "input": {"window": {"length": 8}}, "label": "activity", "time": "t",
       "sensor": "user", "gap": "2s", "invalid": "join", "max_age": "9s", "decimal": "comma", "dates": "day-first",
-      "clock": "uptime", "time_unit": "ms", "time_zone": "UTC", "repeated_hour": "first", "first": "x",
+      "clock": "uptime", "time_unit": "ms", "time_zone": "UTC", "encoding": "latin1", "repeated_hour": "first", "first": "x",
       "divide": {"rule": "by-sensor"}})");
   expect_read(job);
   job["data"].erase("label");

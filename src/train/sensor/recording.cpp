@@ -221,8 +221,8 @@ Result<Recording> read_recording(const std::string& file, const RecordingOptions
   };
   auto parsed = series::parse_readings(text, file, format, take);
   // As in a job: times that do not fit the local summer time are those of a clock without it.
-  if (!parsed && !format.zone_minutes) {
-    format.zone_minutes = 0;
+  if (!parsed && format.time_zone.empty()) {
+    format.time_zone = "UTC";
     parsed = series::parse_readings(text, file, format, take);
   }
   if (!parsed) return parsed.error();

@@ -1,0 +1,125 @@
+#include "core/series/time_zones.h"
+
+#include <cmath>
+#include <cstdlib>
+#include <ctime>
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "core/base/characters.h"
+#include "core/base/text.h"
+
+namespace tideline::series {
+namespace {
+
+constexpr std::size_t kFoundZonesMax = 64;
+// Words that name a zone, but not which: CST lies in America and in China, and many who write CET mean its summer time too.
+constexpr std::string_view kZoneWords =
+    " acdt acst adt aedt aest akdt akst ast awst brt bst cdt cest cet cst edt eest eet est hkt hst ist jst kst mdt mesz mez msk"
+    " mst nzdt nzst pdt pst sast sgt wet eastern pacific ";
+constexpr std::string_view kZoneAreas = " africa america asia atlantic australia brazil canada etc europe indian pacific us ";
+
+std::optional<cctz::time_zone> load_zone(const std::string& name) {
+  if (const auto minutes = offset_minutes(name))
+    return is_offset(*minutes) ? std::optional(cctz::fixed_time_zone(std::chrono::minutes(*minutes))) : std::nullopt;
+  // A sender chooses the name. The library would open any path, and keeps every name that it was asked for.
+  const char* const folder = std::getenv("TZDIR");
+  const std::string path = fmt::format("{}/{}", folder != nullptr && *folder != '\0' ? folder : "/usr/share/zoneinfo", name);
+  std::error_code ignored;
+  if (name.find('.') != std::string::npos || name.starts_with('/') || !std::filesystem::is_regular_file(path, ignored))
+    return std::nullopt;
+  cctz::time_zone zone;
+  return cctz::load_time_zone(name, &zone) ? std::optional(zone) : std::nullopt;
+}
+
+// East of UTC, with its abbreviation. No zone: local time, where the C library also knows the rules that TZ may spell out.
+std::pair<double, std::string_view> offset_at(const std::optional<cctz::time_zone>& zone, double utc_ms) {
+  const auto seconds = static_cast<std::time_t>(std::floor(utc_ms / 1e3));
+  if (zone) {
+    const auto found = zone->lookup(cctz::time_point<cctz::seconds>(cctz::seconds(seconds)));
+    return {1e3 * found.offset, found.abbr};
+  }
+  std::tm parts{.tm_zone = ""};
+  (void)::localtime_r(&seconds, &parts);
+  return {1e3 * static_cast<double>(parts.tm_gmtoff), parts.tm_zone};
+}
+
+std::optional<Moments> moments_in(const std::optional<cctz::time_zone>& zone, double ms, bool is_day, std::string_view word) {
+  // No zone changes its offset twice within two days.
+  const double before = offset_at(zone, ms - kDayMs).first, after = offset_at(zone, ms + kDayMs).first;
+  if (before == after && word.empty()) return Moments{ms - before, ms - before};
+  const auto fits = [&](double offset) {
+    const auto [found, abbreviation] = offset_at(zone, ms - offset);
+    return found == offset && (word.empty() || word == abbreviation);
+  };
+  // Some zones change at midnight, and the day exists all the same.
+  if (!fits(before) && !fits(after)) return is_day ? std::optional(Moments{ms - before, ms - before}) : std::nullopt;
+  const double first_ms = ms - (fits(before) ? before : after);
+  return Moments{first_ms, fits(after) && !is_day ? ms - after : first_ms};
+}
+
+}  // namespace
+
+bool is_time_zone(const std::string& text) { return text == "local" || load_zone(text); }
+
+std::string zone_in_name(std::string_view name) {
+  std::string text(name.substr(0, kTimeBytesMax));
+  if (const std::size_t minus = text.find("\u2212"); minus != std::string::npos) text.replace(minus, 3, "-");
+  const std::string lower = lower_case(text);
+  for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
+    end = std::min(lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz", at), text.size());
+    const std::string word = lower.substr(at, end - at), rest = text.substr(at, text.find_first_of(")]>", at) - at);
+    const auto is_in = [&](std::string_view words) { return words.find(" " + word + " ") != std::string_view::npos; };
+    const bool is_bracketed = at > 0 && (text[at - 1] == '(' || text[at - 1] == '[');
+    if (is_in(kZoneAreas) && text[end] == '/') return rest.substr(0, rest.find(' '));
+    if (is_bracketed && (word.empty() ? offset_minutes(rest).has_value() : is_zone_name(rest))) return rest;
+    if (is_in(kZoneWords)) return word;
+    const std::size_t found = std::min(word.find("utc"), word.find("gmt"));
+    if (found == std::string::npos || word.starts_with("outc")) continue;
+    // No word ends in "utc", but abbreviations such as "mgmt" end in "gmt".
+    const std::string before = word.substr(0, found);
+    if (word[found] == 'g' && found > 0 && !before.ends_with("time") && !before.ends_with("date") && !before.ends_with("stamp"))
+      continue;
+    // Any other word may change its meaning, as in "GMT/BST".
+    const std::size_t from = at + found, to = std::min(lower.find_first_not_of("0123456789+-: ", from + 3), text.size());
+    std::string behind = lower.substr(to);
+    std::erase_if(behind, [](char each) { return std::string_view(" _)]>").find(each) != std::string_view::npos; });
+    return std::string(trim_blanks(behind.empty() || is_time_name(behind) ? text.substr(from, to - from) : text));
+  }
+  return {};
+}
+
+const char* why_no_moment(const TimeCell& cell) {
+  if (cell.kind == TimeCell::Kind::kUtc) return "has an impossible offset: if it is an interval, put spaces around the dash";
+  if (!cell.zone.empty())
+    return "has an unclear zone: set `time_zone` to a name such as Europe/Prague, which uses it at that time";
+  return "does not exist in its zone, since summer time begins: set the sensor's `time_zone`, such as UTC or +01:00";
+}
+
+const std::optional<cctz::time_zone>& TimeZones::find(const std::string& name) {
+  if (const auto known = found_.find(name); known != found_.end()) return known->second;
+  if (found_.size() == kFoundZonesMax) found_.clear();
+  return found_[name] = load_zone(name);
+}
+
+Result<std::optional<Moments>> TimeZones::moments_of(const TimeCell& cell, double ms, const std::string& of_name) {
+  if (cell.kind != TimeCell::Kind::kLocal) return is_offset(cell.zone_minutes) ? std::optional(Moments{ms, ms}) : std::nullopt;
+  const auto is_full_name = [](const std::string& name) { return name.find('/') != std::string::npos; };
+  if (is_full_name(cell.zone)) return find(cell.zone) ? moments_in(find(cell.zone), ms, false, "") : std::nullopt;
+  const std::optional<cctz::time_zone> zone = find(stated_.empty() ? of_name : stated_);
+  if (!cell.zone.empty()) {
+    const std::optional<Moments> moments = moments_in(zone, ms, false, cell.zone);
+    return moments || !find(cell.zone) ? moments : moments_in(find(cell.zone), ms, false, cell.zone);
+  }
+  if (!stated_.empty() || of_name.empty() || (zone && (is_full_name(of_name) || offset_minutes(of_name))))
+    return moments_in(zone, ms, !cell.has_time_of_day, "");
+  if (lower_case(of_name) == lower_case(::tzname[0]) || lower_case(of_name) == lower_case(::tzname[1]))
+    return moments_in(std::nullopt, ms, !cell.has_time_of_day, "");
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("the zone '{}' in the time's name is unclear: set `time_zone` to a name such as Europe/Prague, an "
+                           "offset such as +01:00, or local",
+                           printable(of_name))};
+}
+
+}  // namespace tideline::series

@@ -1,0 +1,46 @@
+// The zones of written times: offsets, names of the system's zone database, and the machine's local time. Not thread-safe.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <cctz/time_zone.h>
+
+#include "core/base/result.h"
+#include "core/series/time_cells.h"
+
+namespace tideline::series {
+
+// Whether `time_zone` can have this value: "local", an offset, or a name such as Europe/Prague.
+bool is_time_zone(const std::string& text);
+// The zone that a name such as "time_utc" or "Time (CET)" states, which may be unclear; empty if it states none.
+std::string zone_in_name(std::string_view name);
+
+// The moments that a date stands for. They differ in the hour that the end of summer time repeats.
+struct Moments {
+  double first_ms = 0;
+  double second_ms = 0;
+  bool is_repeated() const { return first_ms != second_ms; }
+};
+
+// Why moments_of() has found nothing, for behind the cell's text.
+const char* why_no_moment(const TimeCell& cell);
+
+class TimeZones {
+ public:
+  explicit TimeZones(std::string stated) : stated_(std::move(stated)) {}
+
+  // `ms`: one of the cell's. Its zone is the cell's own, or the stated one, or `of_name`, or local time. Nothing: that zone has
+  // no such time, or not the cell's abbreviation. kInvalidArgument if `of_name` is unclear.
+  Result<std::optional<Moments>> moments_of(const TimeCell& cell, double ms, const std::string& of_name);
+
+ private:
+  const std::optional<cctz::time_zone>& find(const std::string& name);
+
+  std::string stated_;
+  std::map<std::string, std::optional<cctz::time_zone>> found_;
+};
+
+}  // namespace tideline::series
