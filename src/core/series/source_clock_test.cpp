@@ -351,7 +351,7 @@ TEST_F(SourceTimes, APatternReadsOtherSpellings) {
     EXPECT_EQ(times_of_file(local_texts(moments, pattern), format, "any").seconds, moments) << pattern;
     EXPECT_EQ(times_of_messages(local_texts(moments, pattern), 0.001, kAutumn, format).seconds, moments) << pattern;
   }
-  EXPECT_EQ(times_of_file({"02|02|2024,0h0.25"}, {.time = "{1} {2}", .time_format = "%d|%m|%Y %Hh%M.%f"}, "day,at").seconds,
+  EXPECT_EQ(times_of_file({"02~02~2024,0h0.25"}, {.time = "{1} {2}", .time_format = "%d~%m~%Y %Hh%M.%f"}, "day,at").seconds,
             Seconds{kWinter + 0.25});
   EXPECT_EQ(times_of_file({"23h59", "00h01"}, {.time_format = "%Hh%M"}).seconds, (Seconds{86'340, 86'460}));
   EXPECT_THAT(times_of_file({"2024-02-02"}, {.time_format = "%d.%m.%Y"}).problem,
