@@ -170,7 +170,8 @@ class JsonWalker {
     // An ambiguous date under an unusual name, such as 01/02/2026, could reject readings that need no time.
     std::erase_if(places.possible, [&](const TimePlace& place) {
       const std::string& text = keys[place.pieces[0].column].cells[0];
-      return !place.common.is_usual && !place.is_verbatim && text.find_first_of("/-") <= 2 && is_whole_number(text.substr(3, 1));
+      const std::size_t mark = text.find_first_of("/-");
+      return !place.common.is_usual && !place.is_verbatim && mark <= 2 && is_whole_number(text.substr(mark + 1, 1));
     });
     return places;
   }

@@ -171,6 +171,8 @@ TEST_F(SourceTimes, OfSeveralColumnsTheFullTimeOrTheFirstIsTaken) {
                                        {"date,timestamp", "%F,%s"},
                                        {"date,epoch", "%F,%s"},
                                        {"date,hour", "%F,%H"},
+                                       {"date,time", "%F,%H"},
+                                       {"Date,Elapsed,Time UTC", "%F,0:%H:00,%T%z"},
                                        {"date,Hour (CET)", "%F,%H00"},
                                        {"date,hour_of_day", "%F,%I %p"},
                                        {"date,hour", "%F 00:00:00,%H"},

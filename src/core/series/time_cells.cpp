@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cmath>
 #include <limits>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -168,27 +169,7 @@ std::string expanded_time(std::string text) {
   return text;
 }
 
-std::optional<TimeCell> parse_by_pattern(std::string_view cell, std::string pattern) {
-  const auto has = [&](std::string_view part) { return pattern.find(part) != std::string::npos; };
-  // As Python writes fractions; and an offset may have a colon.
-  if (has("%f")) pattern.replace(pattern.find("%f"), 2, "%E*f");
-  if (has("%z")) pattern.replace(pattern.find("%z"), 2, "%Ez");
-  const std::optional<double> ms = ms_by(pattern, cell);
-  if (!ms) return std::nullopt;
-  const auto has_any = [&](std::initializer_list<std::string_view> parts) { return std::ranges::any_of(parts, has); };
-  using enum TimeCell::Kind;
-  return TimeCell{.kind = !has_any({"%Y", "%y", "%F", "%D", "%s"}) ? kTimeOfDay
-                          : has_any({"%Ez", "%s"})                 ? kUtc
-                                                                   : kLocal,
-                  .ms = {ms, ms, ms},
-                  .has_time_of_day = has_any({"%H", "%I", "%T", "%R", "%s"})};
-}
-
-}  // namespace
-
-std::optional<TimeCell> parse_time_cell(std::string_view cell, DateOrder stated, const std::string& pattern) {
-  if (cell.size() > kTimeBytesMax) return std::nullopt;
-  if (!pattern.empty()) return parse_by_pattern(trim_blanks(cell), pattern);
+std::optional<TimeCell> parse_usual(std::string_view cell, DateOrder stated) {
   const std::string text = expanded_time(std::string(trim_blanks(cell)));
   const std::size_t colon = text.find(':');
   const std::size_t date_end = colon == std::string::npos ? text.size() : text.find_last_not_of(kDigits, colon - 1) + 1;
@@ -212,6 +193,34 @@ std::optional<TimeCell> parse_time_cell(std::string_view cell, DateOrder stated,
   for (std::optional<double>& ms : date.ms)
     if (ms) *ms += time->ms[0].value_or(0) - 60'000.0 * date.zone_minutes;
   return orders_of(date.ms).any() ? std::optional(date) : std::nullopt;
+}
+
+std::optional<TimeCell> parse_by_pattern(std::string_view cell, std::string pattern) {
+  const auto has = [&](std::string_view part) { return pattern.find(part) != std::string::npos; };
+  // As Python writes fractions; and an offset may have a colon.
+  if (has("%f")) pattern.replace(pattern.find("%f"), 2, "%E*f");
+  if (has("%z")) pattern.replace(pattern.find("%z"), 2, "%Ez");
+  const std::optional<double> ms = ms_by(pattern, cell);
+  if (!ms) return std::nullopt;
+  const auto has_any = [&](std::initializer_list<std::string_view> parts) { return std::ranges::any_of(parts, has); };
+  using enum TimeCell::Kind;
+  return TimeCell{.kind = !has_any({"%Y", "%y", "%F", "%D", "%s"}) ? kTimeOfDay
+                          : has_any({"%Ez", "%s"})                 ? kUtc
+                                                                   : kLocal,
+                  .ms = {ms, ms, ms},
+                  .has_time_of_day = has_any({"%H", "%I", "%T", "%R", "%s"})};
+}
+
+}  // namespace
+
+std::optional<TimeCell> parse_time_cell(std::string_view cell, DateOrder stated, const std::string& pattern) {
+  if (cell.size() > kTimeBytesMax) return std::nullopt;
+  if (!pattern.empty()) return parse_by_pattern(trim_blanks(cell), pattern);
+  // The choice of a column and the clock ask for the same cell in turn.
+  thread_local std::tuple<std::string, DateOrder, std::optional<TimeCell>> latest;
+  const auto& [text, order, parsed] = latest;
+  if (text != cell || order != stated) latest = {std::string(cell), stated, parse_usual(cell, stated)};
+  return parsed;
 }
 
 bool is_time_format(const std::string& pattern) {

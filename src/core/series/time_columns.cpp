@@ -78,9 +78,13 @@ std::optional<std::size_t> digits_of(const FreeColumn& column, const ReadingForm
   std::size_t longest = 0;
   for (const std::string& cell : column.cells) longest = std::max(longest, is_whole_number(cell) ? cell.size() : 0);
   const std::size_t digits = longest > 2 ? longest + longest % 2 : 0;
+  // Unlike a counter, hours begin again.
+  const auto number = [](const std::string& cell) { return std::pair(cell.size(), std::string_view(cell)); };
+  const bool wraps =
+      !std::ranges::is_sorted(column.cells, {}, number) && !std::ranges::is_sorted(column.cells, std::greater(), number);
   const auto fits = [&](const std::string& cell) {
     if (!is_whole_number(cell)) return with_colons(cell).has_value();
-    return (is_hour || digits > 0) && with_colons(std::string(std::max(digits, cell.size()) - cell.size(), '0') + cell);
+    return (is_hour || digits > 0 || wraps) && with_colons(std::string(std::max(digits, cell.size()) - cell.size(), '0') + cell);
   };
   const auto is_other_number = [&](const std::string& cell) { return is_number_cell(cell) && !fits(cell); };
   return mostly(column, fits) && std::ranges::none_of(column.cells, is_other_number) ? std::optional(digits) : std::nullopt;
@@ -97,7 +101,7 @@ TimeColumn classify(const FreeColumn& column, const ReadingFormat& format) {
   for (const std::string& cell : column.cells) ++counts[static_cast<std::size_t>(content_of(cell, found, has_midnights, format))];
   if (2 * counts[0] < column.cells.size())
     found.holds = static_cast<Holds>(std::max_element(counts.begin() + 1, counts.end()) - counts.begin());
-  if (is_usual && found.holds != Holds::kTimeOfDay) found.digits = digits_of(column, format);
+  if (is_usual && (found.holds == Holds::kNothing || found.holds == Holds::kDay)) found.digits = digits_of(column, format);
   return found;
 }
 
@@ -106,8 +110,9 @@ const TimeColumn* partner_of(const TimeColumn& of, bool is_day, const std::vecto
   const auto rank = [&](const TimeColumn* other) {
     // A day usually stands before its time.
     const double offset = static_cast<double>(other->column->position) - static_cast<double>(of.column->position);
-    return std::tuple(other->digits.has_value(), zone_in_name(other->column->name) != zone_in_name(of.column->name),
-                      of.is_named && !other->is_named, std::abs(offset - (is_day ? 0.5 : -0.5)));
+    return std::tuple(other->digits.has_value(), of.is_named && !other->is_named,
+                      zone_in_name(other->column->name) != zone_in_name(of.column->name),
+                      std::abs(offset - (is_day ? 0.5 : -0.5)));
   };
   const TimeColumn* best = nullptr;
   for (const TimeColumn& other : all)
