@@ -117,6 +117,22 @@ class Sensors(Case):
         self.assertEqual((report["dropped"], report["readings"]["gaps"], report["made_up_inputs"]), (0, 1, []))
         self.assertEqual(report["readings"]["columns"], "time: 'time'")
 
+    def test_encoding_pattern_and_zone_hold_for_files_and_commands(self):
+        name, rows = "\u010cerpadlo", rows_from(0, 4)
+        text = "id;\u010cas (CET);a;b\n" + "".join(f"{name};10h0{n} 13.7.2024;{a};{b}\n" for n, (a, b) in enumerate(rows))
+        (self.folder / "czech.csv").write_text(text, encoding="cp1250")
+        keys = {"fields": ["a", "b"], "sensor": "id", "time_format": "%Hh%M %d.%m.%Y", "time_zone": "Europe/Prague",
+                "encoding": "windows-1250"}
+        for key in "time_zone", "encoding":
+            source = json.dumps({"file": "czech.csv", **{each: value for each, value in keys.items() if each != key}})
+            self.assertIn(f"set `{key}`", self.run_on(source, exit_code=3).stderr)
+        for source in {"mqtt": BROKER, "topic": "t", "encoding": "latin1"}, {"command": "true", "fields": "a", "encoding": "utf-16le"}:
+            self.assertIn("encoding", self.run_on(json.dumps(source), exit_code=3).stderr)
+        self.run_on(json.dumps({"command": "cat czech.csv", **keys}))
+        self.write_fleet(file={"frames": {"file": "czech.csv", **keys}})
+        self.tideline("fleet", "up", "fleet.yaml", "--dashboard", "off")
+        self.assertEqual([(event["sensor"], event["time"]) for event in self.events()], [(name, "2024-07-13T08:03:00.000Z")] * 2)
+
     def test_a_command_ends_a_run_and_errors_name_their_cause(self):
         done = self.run_on('{command: "seq 8 | paste - -", fields: [a, b]}')
         self.assertEqual(results(self.events()), expected([[1, 2], [3, 4], [5, 6], [7, 8]]))

@@ -12,6 +12,7 @@ tideline_python_test(stored_alarm_site_test alarm_site_sample_test.py LABEL comp
 tideline_python_test(stored_account_trust_test account_trust_sample_test.py LABEL compat)
 tideline_python_test(stored_phone_site_test phone_site_sample_test.py LABEL compat)
 tideline_python_test(stored_sensor_model_test sensor_model_sample_test.py LABEL compat TRAINING_CLASSES Training)
+tideline_python_test(stored_latin1_site_test latin1_site_sample_test.py LABEL compat)
 tideline_python_test(stored_fetched_model_test fetched_model_sample_test.py LABEL compat)
 if(TIDELINE_CAMERAS)
   tideline_python_test(stored_edited_site_test edited_site_sample_test.py LABEL compat)
