@@ -33,7 +33,7 @@ Result<std::string> to_utf8(std::string_view bytes, const std::string& encoding)
   const std::size_t unit_bytes = name.starts_with("utf-16") || name.starts_with("utf16") ? 2 : 1;
   std::string text;
   text.reserve(bytes.size() / unit_bytes);
-  std::array<char, 4096> buffer{};
+  std::array<char, 32'768> buffer{};
   char* input = const_cast<char*>(bytes.data());  // iconv does not write to it
   std::size_t left = bytes.size();
   for (bool is_flushed = false; !is_flushed;) {

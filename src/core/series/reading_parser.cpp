@@ -30,7 +30,7 @@ constexpr int kRowLinesMax = 16;
 // So many rows of data in a row that do not fit the fields are no boot messages.
 constexpr std::size_t kUnfitRowsMax = 8;
 constexpr std::string_view kEncodingAdvice =
-    "the text has bytes that are invalid in its encoding, by default UTF-8: set `encoding`, such as windows-1252";
+    "some bytes are invalid in the text's encoding: set `encoding`, such as windows-1252, or save it as UTF-8";
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 Reading too_long(std::size_t line) {

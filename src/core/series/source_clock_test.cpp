@@ -293,6 +293,8 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
                                     {"mgmt_time", 0},
                                     {"segmt_time", 0},
                                     {"LAST_EVENT", 0},
+                                    {"Ist-Zeit", 0},
+                                    {"Date (DD/MM/YYYY)", 0},
                                     {"Time (CET)", 0},
                                     {"Time (+02:00)", -1},
                                     {"Time (America/New_York)", 6},

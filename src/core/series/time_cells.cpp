@@ -286,11 +286,14 @@ std::optional<int> offset_minutes(std::string_view text) {
 }
 
 bool is_zone_name(std::string_view text) {
-  const auto is_capital = [](char each) { return each >= 'A' && each <= 'Z'; };
-  if (text.size() < 2 || !is_capital(text[0])) return false;
-  if (text.find('/') == std::string_view::npos)
-    return text.size() <= 4 && std::ranges::all_of(text, is_capital) && (text.back() == 'T' || text == "MSK");
-  return lower_case(text).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789/_+-") == std::string::npos;
+  if (text.find('/') != std::string_view::npos) return is_zone_path(text);
+  const bool is_short = text.size() >= 2 && text.size() <= 4 && (text.back() == 'T' || text == "MSK");
+  return is_short && std::ranges::all_of(text, [](char each) { return each >= 'A' && each <= 'Z'; });
+}
+
+bool is_zone_path(std::string_view text) {
+  return !text.empty() && text[0] >= 'A' && text[0] <= 'Z' && text.find("//") == std::string_view::npos &&
+         lower_case(text).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789/_+-") == std::string::npos;
 }
 
 Status DateOrders::narrow(const TimeCell& cell, const std::optional<TimeCell>& previous, std::optional<double> wall_ms,

@@ -29,6 +29,8 @@ std::optional<int> offset_minutes(std::string_view text);
 inline bool is_offset(int minutes) { return minutes >= -14 * 60 && minutes <= 14 * 60; }
 // Whether it is spelt like "CET" or "Europe/Prague".
 bool is_zone_name(std::string_view text);
+// Whether it can be a file of the zone database, and no other.
+bool is_zone_path(std::string_view text);
 
 struct TimeCell {
   enum class Kind : std::uint8_t { kTimeOfDay, kLocal, kUtc };

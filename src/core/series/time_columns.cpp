@@ -16,7 +16,8 @@
 namespace tideline::series {
 namespace {
 
-constexpr std::size_t kTimeColumnsMax = 64;
+// Each is compared with all others. Twice as many may have a usual name.
+constexpr std::size_t kTimeColumnsMax = 12;
 constexpr std::string_view kHourNames = " hour hr hh stunde heure hora ora uur ";
 constexpr std::string_view kTimeOfDayNames = " time hhmm hhmmss zeit uhrzeit ";
 // Whole names, without separators. A word proves nothing: "energy_received" and "run_time" are meters, and so may "received" be.
@@ -183,7 +184,7 @@ TimePlaces find_times(const std::vector<FreeColumn>& columns, std::optional<std:
     const TimeColumn found = classify(column, format);
     const bool is_named = found.is_named && format.time_format.empty();
     if (column.position == stated ||
-        (all.size() < kTimeColumnsMax && (found.holds != Holds::kNothing || is_named || found.digits)))
+        (all.size() < (is_named ? 2 : 1) * kTimeColumnsMax && (found.holds != Holds::kNothing || is_named || found.digits)))
       all.push_back(found);
   }
   std::vector<RankedPlace> places;

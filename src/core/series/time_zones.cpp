@@ -27,8 +27,7 @@ std::optional<cctz::time_zone> load_zone(const std::string& name) {
   const char* const folder = std::getenv("TZDIR");
   const std::string path = fmt::format("{}/{}", folder != nullptr && *folder != '\0' ? folder : "/usr/share/zoneinfo", name);
   std::error_code ignored;
-  if (name.find('.') != std::string::npos || name.starts_with('/') || !std::filesystem::is_regular_file(path, ignored))
-    return std::nullopt;
+  if (!is_zone_path(name) || !std::filesystem::is_regular_file(path, ignored)) return std::nullopt;
   cctz::time_zone zone;
   return cctz::load_time_zone(name, &zone) ? std::optional(zone) : std::nullopt;
 }
@@ -73,8 +72,10 @@ std::string zone_in_name(std::string_view name) {
     const auto is_in = [&](std::string_view words) { return words.find(" " + word + " ") != std::string_view::npos; };
     const bool is_bracketed = at > 0 && (text[at - 1] == '(' || text[at - 1] == '[');
     if (is_in(kZoneAreas) && text[end] == '/') return rest.substr(0, rest.find(' '));
-    if (is_bracketed && (word.empty() ? offset_minutes(rest).has_value() : is_zone_name(rest))) return rest;
-    if (is_in(kZoneWords)) return word;
+    if (is_bracketed && (word.empty() ? offset_minutes(rest).has_value() : rest.size() == word.size() && is_zone_name(rest)))
+      return rest;
+    // In front of other words, "Ist" and "est" mean something else.
+    if (is_in(kZoneWords) && (at > 0 || word.size() > 4 || is_zone_name(text.substr(0, end)))) return word;
     const std::size_t found = std::min(word.find("utc"), word.find("gmt"));
     if (found == std::string::npos || word.starts_with("outc")) continue;
     // No word ends in "utc", but abbreviations such as "mgmt" end in "gmt".
