@@ -130,7 +130,8 @@ class Sensors(Case):
             self.assertIn("encoding", self.run_on(json.dumps(source), exit_code=3).stderr)
         self.run_on(json.dumps({"command": "cat czech.csv", **keys}))
         self.write_fleet(file={"frames": {"file": "czech.csv", **keys}})
-        self.tideline("fleet", "up", "fleet.yaml", "--dashboard", "off")
+        self.fleet_up()
+        self.wait_for_events(1, "file")
         self.assertEqual([(event["sensor"], event["time"]) for event in self.events()], [(name, "2024-07-13T08:03:00.000Z")] * 2)
 
     def test_a_command_ends_a_run_and_errors_name_their_cause(self):
