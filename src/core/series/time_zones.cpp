@@ -68,7 +68,7 @@ std::string zone_in_name(std::string_view name) {
   const std::string lower = lower_case(text);
   for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
     end = std::min(lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz", at), text.size());
-    const std::string word = lower.substr(at, end - at), rest = text.substr(at, text.find_first_of(")]>", at) - at);
+    std::string word = lower.substr(at, end - at), rest = text.substr(at, text.find_first_of(")]>", at) - at);
     const auto is_in = [&](std::string_view words) { return words.find(" " + word + " ") != std::string_view::npos; };
     const bool is_bracketed = at > 0 && (text[at - 1] == '(' || text[at - 1] == '[');
     if (is_in(kZoneAreas) && text[end] == '/') return rest.substr(0, rest.find(' '));
