@@ -227,7 +227,7 @@ Status plan(Context& context, const CLI::App& command, const Options& options) {
   } else {
     TIDELINE_CHECK_OK(write_plan_files(context, options.question, answer));
     if (!is_table && (is_prose(context) || options.shows_overview()))
-      TIDELINE_CHECK_OK(print_overview(context, answer, choice, is_video && options.video.empty()));
+      TIDELINE_CHECK_OK(print_overview(context, answer, choice, is_video && options.video.empty() && !choice.sends_pixels));
     else
       print_plan(context, answer);
   }

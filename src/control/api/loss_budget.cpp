@@ -20,6 +20,8 @@
 #include "models/load/raw_inputs.h"
 #include "planning/plan/image_cuts.h"
 #include "runtime/gating/following.h"
+#include "runtime/pipeline/live_input.h"
+#include "runtime/pipeline/scaled_input.h"
 
 namespace tideline {
 
@@ -216,6 +218,7 @@ Status apply_loss_budget(const std::string& source, const ModelArguments& argume
                          PlanChoice& choice, const TaskCaller& caller, FirstFit first_fit) {
   auto budget = make_budget(arguments, cluster, loaded, choice);
   if (!budget) return with_context(budget.error(), "--max-loss");
+  choice.sends_pixels = is_live_input(source) && !frame_scale(loaded).empty();
   if (first_fit == FirstFit::kAlways) budget->is_steerable = false;
   if (budget->starts_unfitted() && !limits_need_fit(*budget, choice.question.limits)) first_fit = FirstFit::kWhileRunning;
   return note_and_use(prepared_options(source, *budget, choice.rate_per_s, caller, first_fit), *budget, loaded, choice, caller);

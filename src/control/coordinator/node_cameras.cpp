@@ -479,10 +479,10 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   if (!format.empty()) inputs.push_back(std::as_bytes(std::span(format)));
   stream.every_frame = task.frames.every_frame;
   stream.frame_scale = frame_scale(setup_.loaded);
-  stream.takes_pixels = !stream.frame_scale.empty() && takes_pixels_at_source(setup_.loaded, untiled, seen);
-  // Either route may take a frame, and raw pixels must not cross a link.
-  if (stream.takes_pixels && !stream.fallback_parts.empty())
-    stream.takes_pixels = takes_pixels_at_source(setup_.loaded, fallback->plan, seen);
+  // Either route may take a frame.
+  const auto takes_pixels = [&](const Plan& way) { return takes_scaled_pixels(setup_.loaded, way, seen, task.max_loss.has_value()); };
+  stream.takes_pixels =
+      !stream.frame_scale.empty() && takes_pixels(untiled) && (stream.fallback_parts.empty() || takes_pixels(fallback->plan));
   stream.parts = std::move(parts.parts);
   stream.roots = std::move(parts.roots);
   stream.outputs = std::move(parts.outputs);

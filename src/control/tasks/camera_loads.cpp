@@ -56,9 +56,11 @@ Bytes settled_bytes(Bytes now, Bytes before) {
 
 // Plans count the mean size of a request, so a key frame must leave most of the deadline on every link from the source.
 bool may_forward_video(const Fleet& fleet, const FleetTask& task, const camera::CameraLoad& load) {
-  if (!load.video || !load.format.is_scaled || task.sources.size() > 1 || task.max_loss) return false;
+  if (!load.video || !load.format.is_scaled || task.sources.size() > 1) return false;
   // A gateway behind the source could run the model, and would then have to decode the video a second time.
   if (fleet.cluster.nodes[task.sources.front().node].tier == Tier::kDevice) return false;
+  // Its pixels would be larger than any key frame.
+  if (task.max_loss) return true;
   return std::ranges::all_of(fleet.cluster.links, [&](const Link& link) {
     const Millis key_frame(1e3 * static_cast<double>(load.video->key_frame_bytes) / link.bytes_per_s);
     return static_cast<std::size_t>(link.from) != task.sources.front().node || key_frame <= kKeyFrameShare * task.time_left() ||

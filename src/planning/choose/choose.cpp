@@ -492,6 +492,8 @@ Result<PlanAnswer> prepare_plan(const PlanChoice& choice, const PlanInputArgumen
   if (choice.counts_energy) use_measured_power(cluster, answer.inputs);
   if (choice.lossy)
     for (const auto& profile : answer.inputs.profiles) use_lossy_options(*choice.lossy, *profile);
+  if (choice.sends_pixels)
+    for (const auto& profile : answer.inputs.profiles) count_input_as_pixels(*profile);
   if (choice.video_bytes > 0) TIDELINE_CHECK_OK(add_video(choice.video_bytes, answer.inputs));
   use_core_speeds(choice, cluster, answer.inputs);
   answer.cluster = with_loads(cluster, choice.loads);
@@ -525,6 +527,7 @@ Result<PlanAnswer> choose_again(const PlanChoice& choice, const PlanAnswer& prev
       if (const Profile* const own = variant_profile(*known, variant.name))
         set_variant_profile(profile, variant.name, variant.accuracy, *own);
     use_lossy_options(*choice.lossy, profile);
+    if (choice.sends_pixels) count_input_as_pixels(profile);
     answer.inputs.by_node.push_back(&profile);
   }
   TIDELINE_CHECK_OK(plan_into(answer, choice, std::nullopt, &loaded, cancel));

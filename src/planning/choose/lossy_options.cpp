@@ -53,6 +53,15 @@ void use_lossy_options(const LossyOptions& lossy, Profile& profile) {
   for (Profile& variant : profile.variants) replace_lossy_codecs(lossy, time_factor, profile.accuracy, variant);
 }
 
+void count_input_as_pixels(Profile& profile) {
+  const auto count = [](Profile& own) {
+    own.cuts.front().bytes = own.cuts[kDecodedCut].bytes;
+    for (CodecProfile& codec : own.codecs) codec.bytes.front() = own.cuts.front().bytes;
+  };
+  count(profile);
+  std::ranges::for_each(profile.variants, count);
+}
+
 std::string option_name(const LossyOption& option) {
   std::string name = option.variant.substr(0, option.variant.find(kSceneSeparator));
   if (is_image_codec(option.codec)) name += (name.empty() ? "" : "+") + option.codec;

@@ -20,6 +20,8 @@ namespace tideline::fleet {
 namespace {
 
 constexpr double kBytesPerMb = 1e6;
+// JPEG files of a camera's video change results, so its own packets may take this much more.
+constexpr double kExactVideoFactor = 1.5;
 
 Error infeasible(std::string message) { return {ErrorCode::kInfeasible, std::move(message)}; }
 
@@ -208,9 +210,10 @@ double video_bytes(const FleetTask& task) {
 }
 
 PictureForm picture_form(const FleetTask& task, const Profile& profile) {
-  const auto jpeg = static_cast<double>(profile.cuts.front().bytes);
+  const auto picture = static_cast<double>(profile.cuts[sends_pixels(task) ? kDecodedCut : 0].bytes);
   const double video = video_bytes(task);
-  if (video == 0 || video >= jpeg) return {.bytes = jpeg};
+  const bool is_recoded = task.camera.format.is_scaled && !sends_pixels(task);
+  if (video == 0 || video >= (is_recoded ? kExactVideoFactor : 1) * picture) return {.bytes = picture};
   return {.codec = std::string(name_of(task.frames.key_frame_bytes > 0 ? kKeyFrames : kVideo)), .bytes = video};
 }
 
@@ -304,10 +307,11 @@ Result<Estimate> estimate_alone(const Fleet& fleet, const FleetProfiles& profile
   }
   // Profiles know no cameras.
   std::vector<Profile> with_video;
-  if (const PictureForm form = picture_form(task, *input.profiles.front()); form.codec != "raw") {
+  if (const PictureForm form = picture_form(task, *input.profiles.front()); form.codec != "raw" || sends_pixels(task)) {
     for (const Profile* profile : input.profiles) with_video.push_back(*profile);
     for (std::size_t i = 0; i < with_video.size(); ++i) {
-      add_input_codec(with_video[i], form.codec, static_cast<Bytes>(form.bytes));
+      if (sends_pixels(task)) count_input_as_pixels(with_video[i]);
+      if (form.codec != "raw") add_input_codec(with_video[i], form.codec, static_cast<Bytes>(form.bytes));
       input.profiles[i] = &with_video[i];
     }
   }

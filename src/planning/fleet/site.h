@@ -42,7 +42,7 @@ Result<SiteInstance> unchecked_site_instance(const Fleet& fleet, const FleetProf
 double run_ms(const Fleet& fleet, const FleetProfiles& profiles, const FleetTask& task, std::size_t node, std::uint32_t first,
               std::uint32_t last);
 // How the pictures of a task travel before a node decodes them: as its camera's own video (core/codec/video.h) where that may be
-// and is smaller, else as JPEGs, which is "raw".
+// and is not much larger, else as JPEGs or pixels, which is "raw".
 struct PictureForm {
   std::string codec = "raw";
   double bytes = 0;  // of one request

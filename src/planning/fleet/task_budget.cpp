@@ -50,9 +50,11 @@ double sparse_factor(const FleetTask& task, const TaskRoute& route, double rate_
   constexpr double kBusySceneFactor = 1.25;
   const LossyOption* const option = option_at(task, route.variant, route.blocks);
   if (option == nullptr) {
-    // Each replica would need the camera's whole stream, so replicas get JPEGs.
+    // Each replica would need the camera's whole stream, so replicas get pictures. Pixels are counted at the camera's size.
     const bool is_video_replica = task.camera.video_bytes_per_s > 0 && route.blocks == 0 && rate_hz < task.rate_hz;
-    return is_video_replica ? std::max(1.0, static_cast<double>(task.camera.format.jpeg_bytes) / video_bytes(task)) : 1;
+    const camera::FrameFormat& format = task.camera.format;
+    const Bytes picture = sends_pixels(task) ? Bytes{3} * format.width * format.height : format.jpeg_bytes;
+    return is_video_replica ? std::max(1.0, static_cast<double>(picture) / video_bytes(task)) : 1;
   }
   return kBusySceneFactor * std::pow(std::max(1.0, task.lossy.rate_hz / rate_hz), option->growth);
 }

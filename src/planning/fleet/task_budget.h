@@ -11,6 +11,9 @@ namespace tideline::fleet {
 // Its `max_loss`, or less if its `min_accuracy` demands that. REQUIRES: it has one.
 double allowed_loss(const Fleet& fleet, const FleetTask& task);
 
+// Whether its frames cross a link as pixels unless they travel as video or through an option (count_input_as_pixels()).
+inline bool sends_pixels(const FleetTask& task) { return task.max_loss && task.camera.format.is_scaled; }
+
 // Gives the task the options within its budget, and appends their variants to the fleet's models. Once for a task.
 void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy);
 

@@ -488,7 +488,7 @@ Result<DeployReport> ModelExecutor::open(const DeadlineRoute& route, const Contr
 
 void ModelExecutor::follow_input_form(const Plan& plan) {
   const bool is_local = is_own_host(cluster_.nodes[static_cast<std::size_t>(cluster_.source)].host);
-  takes_pixels_ = is_local && takes_pixels_at_source(loaded_, plan, cluster_);
+  takes_pixels_ = is_local && takes_scaled_pixels(loaded_, plan, cluster_, options_.loss_check != nullptr);
 }
 
 void ModelExecutor::use(std::shared_ptr<Executor> executor, const ActiveGates& active) {

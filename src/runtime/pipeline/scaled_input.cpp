@@ -12,6 +12,10 @@ namespace {
 // Motion filters and caches reduce a frame to their grid. From twice its size the result is that of the whole frame.
 constexpr std::uint32_t kGatedSideMin = 2 * kMotionGridSide;
 
+bool accepts_pixels(const LoadedModel& loaded) {
+  return picture_tensor(loaded.chain) && loaded.chain.input->encoding == ImageEncoding::kAny;
+}
+
 }  // namespace
 
 std::string frame_scale(const LoadedModel& loaded) {
@@ -31,10 +35,13 @@ std::string frame_scale(const LoadedModel& loaded) {
 }
 
 bool takes_pixels_at_source(const LoadedModel& loaded, const Plan& plan, const Cluster& cluster) {
-  if (!picture_tensor(loaded.chain) || loaded.chain.input->encoding != ImageEncoding::kAny) return false;
-  if (plan.tiling || plan.segments.empty()) return false;
+  if (!accepts_pixels(loaded) || plan.tiling || plan.segments.empty()) return false;
   const PlanSegment& first = plan.segments.front();
   return first.node == cluster.nodes[static_cast<std::size_t>(cluster.source)].name && (plan.route.empty() || first.at == 0);
+}
+
+bool takes_scaled_pixels(const LoadedModel& loaded, const Plan& plan, const Cluster& cluster, bool has_budget) {
+  return has_budget ? accepts_pixels(loaded) : takes_pixels_at_source(loaded, plan, cluster);
 }
 
 }  // namespace tideline

@@ -15,4 +15,8 @@ std::string frame_scale(const LoadedModel& loaded);
 // Whether the cluster's source decodes the frame, so that its pixels cross no link of the plan, and accepts a PNG.
 bool takes_pixels_at_source(const LoadedModel& loaded, const Plan& plan, const Cluster& cluster);
 
+// Whether scaled frames enter the plan as pixels, and not as JPEG files. With an accuracy budget they do so also across a link,
+// because no check would see what the JPEG has lost.
+bool takes_scaled_pixels(const LoadedModel& loaded, const Plan& plan, const Cluster& cluster, bool has_budget);
+
 }  // namespace tideline
