@@ -48,7 +48,7 @@ def crc32c(data):
 
 
 def moved(checkpoint, folder):
-    """A checkpoint holds its job with absolute paths (docs/internals/formats/checkpoint.md)."""
+    """A checkpoint holds its job with absolute paths (docs/internals/stored-formats.md)."""
     (size,) = struct.unpack_from("<Q", checkpoint, 16)
     job = checkpoint[24:24 + size].replace(b"/tmp/job", bytes(folder.resolve()))
     content = checkpoint[:16] + struct.pack("<Q", len(job)) + job + checkpoint[24 + size:-4]
