@@ -65,7 +65,7 @@ function(tideline_runs_once target)
   endif()
 endfunction()
 
-# For a target that includes libtorch's headers. clang cannot compile those of version 1 as C++20, so GCC does.
+# For a target that includes libtorch's headers. clang cannot compile those of version 1 as C++23, so GCC does.
 function(tideline_includes_torch target)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON
