@@ -118,6 +118,22 @@ class ScaledFrames(Case):
         self.assertNotIn("cannot decode", self.log("fleet"))
         self.check_boxes()
 
+    def test_with_a_budget_a_server_gets_the_gateways_pixels(self):
+        # All frames are equal, and their codec cannot be forwarded.
+        subprocess.run("ffmpeg -nostdin -v error -loop 1 -r 5 -i scene.jpg -frames:v 5 -pix_fmt yuv420p -c:v ffv1 second.mkv && "
+                       "ffmpeg -nostdin -v error -stream_loop 300 -i second.mkv -c copy door.mkv", shell=True, check=True, cwd=self.folder)
+        task = {"model": "m", "source": "gateway", "rate": "5/s", "deadline": "20s", "frames": "door.mkv"}
+        write_json(self.folder / "fleet.yaml", {
+            "version": 1, "cluster": "site.yaml", "events": [{"file": "events.jsonl"}],
+            "models": [{"name": "m", "file": "m.onnx", "config": "letterbox.yaml"}],
+            "tasks": [task | {"name": "local", "node": "gateway"}, task | {"name": "jpeg", "allowed_cuts": [0]},
+                      task | {"name": "budget", "allowed_cuts": [0], "max_loss": "3%", "following": "off"}]})
+        self.new_command("fleet up fleet.yaml --page off --profile-time 0.1").start()
+        self.wait_for("too few events", lambda: all(len(self.events(name)) > 5 for name in ("local", "jpeg", "budget")))
+        local, jpeg, budget = (self.events(name)[-1]["answer"]["boxes"] for name in ("local", "jpeg", "budget"))
+        self.assertEqual(budget, local)
+        self.assertNotEqual(jpeg, local)
+
     def test_tasks_share_a_camera_and_get_whole_images_on_demand(self):
         own = {"address": self.camera, "hwaccel": NO_DEVICE, "timeout": "60s"}
         tasks = [("a", "letterbox", own), ("b", "stretch", own), ("c", "gated", own), ("d", "crop", {"camera": "door"}),

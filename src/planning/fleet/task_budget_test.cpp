@@ -12,6 +12,7 @@
 #include "planning/fleet/fewer_bytes.h"
 #include "planning/fleet/replan.h"
 #include "planning/fleet/route_mix.h"
+#include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/fleet/test_site.h"
@@ -64,6 +65,25 @@ TEST_F(TaskBudget, FramesAreDividedByCapacity) {
   const FleetTaskPlan door = plan().tasks[0];
   EXPECT_EQ(door.codec, "h264:23");
   EXPECT_THAT(door.routes, testing::ElementsAre(TaskRoute{0, 0, 0, 4, 4}, TaskRoute{0, 0, 1, 2, 12}));
+}
+
+TEST_F(TaskBudget, ScaledFramesWithoutAnOptionTravelAsPacketsOrPixels) {
+  set_tasks("rate: 1/s");
+  (void)plan();
+  FleetTask& task = fleet.tasks[0];
+  const auto form = [&](Bytes video_bytes) {
+    task.camera.video_bytes_per_s = video_bytes;
+    const PictureForm chosen = picture_form(task, profile);
+    return std::pair(chosen.codec, static_cast<Bytes>(chosen.bytes));
+  };
+  using testing::Pair;
+  EXPECT_THAT(form(0), Pair("raw", 300'000U)) << "the camera's own JPEG files";
+  task.camera.format.is_scaled = true;
+  EXPECT_THAT(form(0), Pair("raw", 900'000U));
+  EXPECT_THAT(form(800'000), Pair("video", 800'000U));
+  task.max_loss.reset();
+  EXPECT_THAT(form(800'000), Pair("raw", 300'000U));
+  EXPECT_THAT(form(400'000), Pair("video", 400'000U));
 }
 
 TEST_F(TaskBudget, OneRefusalRulesOutAllVideo) {
