@@ -1,5 +1,5 @@
 # The wheel's own parts (pyproject.toml). It is installed into the package's folder: the module, bin/, lib/ and share/.
-find_package(Python 3.11 REQUIRED COMPONENTS Interpreter Development.Module)
+find_package(Python 3.14 REQUIRED COMPONENTS Interpreter Development.Module)
 find_package(nanobind CONFIG REQUIRED)
 
 # With nanobind's backend as a separate package, the module needs only the stable ABI, so one wheel fits later Pythons too.
