@@ -44,6 +44,8 @@ PACKAGE_OPTIONS = -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON
 ifneq ($(filter-out %=,$(filter -DONNXRUNTIME_ROOT=%,$(CMAKE_ARGS))),)
 export TIDELINE_ENGINE = own
 endif
+# The Python of the tests, once tools/setup has made it.
+export PATH := $(CURDIR)/build/third_party/python/bin:$(PATH)
 
 # $(call compile,PRESET,CMAKE OPTIONS[,TARGET]). The compiler is chosen when a build folder is first configured.
 define compile
@@ -82,17 +84,16 @@ test-all:
 test-full: test-all
 	@cmake --build --preset release --target accelerator_test
 	@tests/devices/run
-	@/usr/bin/python3 -B tests/hub/real_hub_test.py
+	@python3 -B tests/hub/real_hub_test.py
 	@tools/setup portrait
-	@/usr/bin/python3 -B tests/hub/default_detector_test.py
+	@python3 -B tests/hub/default_detector_test.py
 	@tools/setup torchvision
 	@/usr/bin/python3 -B tests/zoo/torchvision_test.py
-	@build/third_party/tritonclient/bin/python -B tests/speech_language/trained_test.py
-	@TIDELINE_BINARY=build/release/bin/tideline build/third_party/tritonclient/bin/python -B bench/large/goals.py \
-	  --only segment trained tight
+	@python3 -B tests/speech_language/trained_test.py
+	@TIDELINE_BINARY=build/release/bin/tideline python3 -B bench/large/goals.py --only segment trained tight
 	@tests/serve/run_kserve
 	@tools/setup ntfy
-	@/usr/bin/python3 -B tests/alerts/ntfy_test.py
+	@python3 -B tests/alerts/ntfy_test.py
 	@tools/setup home-assistant
 	@tests/services/home_assistant_test.py
 	@TIDELINE_THOROUGH=1 ctest --preset release -R "^nat_test[.]"
@@ -133,7 +134,7 @@ downloads:
 	$(if $(filter $(NATIVE),$(ARCHITECTURES)),,$(error the wheel needs $(NATIVE) in ARCHITECTURES; `make package` builds without it))
 	@rm -rf build/packages
 	@$(MAKE) --no-print-directory package
-	@/usr/bin/python3 -m venv build/wheel-tools
+	@python$(file <.python-version) -m venv --clear build/wheel-tools
 	@build/wheel-tools/bin/pip wheel -q --disable-pip-version-check --no-deps --config-settings build-dir=build/wheel \
 	  --wheel-dir build/packages .
 	@packaging/portable_wheel.py build/packages/*.whl build/packages/tideline_*_$(NATIVE).deb build/unpacked-$(NATIVE)
@@ -147,12 +148,12 @@ sources:
 test-downloads: build
 	@cd build/packages && sha256sum --check --quiet SHA256SUMS
 	@tools/setup portrait
-	@TIDELINE_REQUIRE_DETECTOR=1 TIDELINE_BINARY=build/package/bin/tideline /usr/bin/python3 -B tests/hub/default_detector_test.py
+	@TIDELINE_REQUIRE_DETECTOR=1 TIDELINE_BINARY=build/package/bin/tideline python3 -B tests/hub/default_detector_test.py
 	@WHEEL_SOURCE=$$(echo build/packages/*.whl) tests/packages/run
 	@tests/packages/run downloads
 
 test-archive:
-	@$(or $(PYTHON),/usr/bin/python3) -B tests/packages/archive_test.py ThisSystem
+	@$(or $(PYTHON),python3) -B tests/packages/archive_test.py ThisSystem
 
 check-tag:
 	@[ "$$TAG" = "v$$(cat VERSION)" ] || { echo "check-tag: the tag is '$$TAG', but VERSION needs v$$(cat VERSION)" >&2; exit 1; }
@@ -187,7 +188,7 @@ test-previous: build
 	@tools/setup test
 	@previous=$$(JOBS=$(JOBS) tools/released-program) && TIDELINE_PREVIOUS=$$previous/tideline \
 	  TIDELINE_BINARY=$(CURDIR)/build/release/bin/tideline TIDELINE_SOURCE_DIR=$(CURDIR) \
-	  TIDELINE_THIRD_PARTY=$(CURDIR)/build/third_party /usr/bin/python3 -B -u tests/releases/previous_release_test.py
+	  TIDELINE_THIRD_PARTY=$(CURDIR)/build/third_party python3 -B -u tests/releases/previous_release_test.py
 
 test-board: build
 	@tools/setup cases

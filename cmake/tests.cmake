@@ -4,6 +4,9 @@
 set(tideline_test_environment "TIDELINE_BINARY=${PROJECT_BINARY_DIR}/bin/tideline" "TIDELINE_SOURCE_DIR=${PROJECT_SOURCE_DIR}"
                               "TIDELINE_THIRD_PARTY=${TIDELINE_THIRD_PARTY}" RC_PARAMS=seed=2018
                               "XDG_STATE_HOME=${PROJECT_BINARY_DIR}/test-state")
+# Python tests, and the scripts that any test starts, use the environment that tools/setup makes from tests/requirements.txt.
+set(tideline_test_python "${TIDELINE_THIRD_PARTY}/python/bin")
+set(tideline_test_path "PATH=path_list_prepend:${tideline_test_python}")
 # In seconds. It only ends a test that hangs, so it is far above what a slow and busy machine needs.
 set(tideline_test_timeout 900)
 if(TIDELINE_SANITIZE)
@@ -49,7 +52,7 @@ function(tideline_test name)
   if(ARG_WHOLE)
     add_test(NAME ${name} COMMAND ${name})
     set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${tideline_test_timeout}
-                                            ENVIRONMENT "${tideline_test_environment}")
+                                            ENVIRONMENT "${tideline_test_environment}" ENVIRONMENT_MODIFICATION "${tideline_test_path}")
     return()
   endif()
   gtest_discover_tests(${name} TEST_PREFIX "${name}." NO_PRETTY_VALUES DISCOVERY_MODE PRE_TEST
@@ -58,31 +61,28 @@ function(tideline_test name)
   # the names of tests that do not exist; NAME_NOT_BUILT is the failing test that stands for a missing binary.
   set(script "${CMAKE_CURRENT_BINARY_DIR}/${name}_environment.cmake")
   file(WRITE "${script}" "set_tests_properties(${name}_NOT_BUILT \${${name}_TESTS} PROPERTIES LABELS \"${labels}\"\n"
-                         "                     ENVIRONMENT \"${tideline_test_environment}\")\n")
+                         "                     ENVIRONMENT \"${tideline_test_environment}\"\n"
+                         "                     ENVIRONMENT_MODIFICATION \"${tideline_test_path}\")\n")
   foreach(test IN LISTS tideline_serial_tests)
     file(APPEND "${script}" "set_tests_properties(${name}.${test} PROPERTIES RUN_SERIAL TRUE)\n")
   endforeach()
   set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${script}")
 endfunction()
 
-# tideline_python_program(NAME SCRIPT [ARGUMENTS...] [LABEL e2e...] [QUICK | REST] [ONNXRUNTIME] [PROPERTIES...]): one run of a
-# script, with Debian's Python. ONNXRUNTIME selects the Python of tools/setup that has onnxruntime and Triton's client.
+# tideline_python_program(NAME SCRIPT [ARGUMENTS...] [LABEL e2e...] [QUICK | REST] [PROPERTIES...]): one run of a script.
 function(tideline_python_program name script)
   cmake_parse_arguments(ARG "QUICK;REST;ONNXRUNTIME" "" "ARGUMENTS;LABEL;PROPERTIES" ${ARGN})
   if(NOT ARG_LABEL)
     set(ARG_LABEL e2e)
   endif()
-  set(python /usr/bin/python3)
-  if(ARG_ONNXRUNTIME)
-    set(python "${TIDELINE_THIRD_PARTY}/tritonclient/bin/python")
-  endif()
   if(name IN_LIST tideline_serial_tests)
     list(APPEND ARG_PROPERTIES RUN_SERIAL TRUE)
   endif()
   tideline_test_labels("${ARG_LABEL}" ${ARG_QUICK} ${ARG_REST})
-  add_test(NAME ${name} COMMAND "${python}" -B -u "${CMAKE_CURRENT_SOURCE_DIR}/${script}" ${ARG_ARGUMENTS})
+  add_test(NAME ${name} COMMAND "${tideline_test_python}/python" -B -u "${CMAKE_CURRENT_SOURCE_DIR}/${script}" ${ARG_ARGUMENTS})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${tideline_test_timeout}
-                                          ENVIRONMENT "${tideline_test_environment}" ${ARG_PROPERTIES})
+                                          ENVIRONMENT "${tideline_test_environment}" ENVIRONMENT_MODIFICATION "${tideline_test_path}"
+                                          ${ARG_PROPERTIES})
 endfunction()
 
 # Sets `classes` to the top-level classes of a Python file that have test methods, their own or those of a base class in that file,

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The harness reports what goes wrong, and leaves no process behind."""
 import signal
 import sys

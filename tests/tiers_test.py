@@ -6,7 +6,8 @@ import sys
 import tempfile
 import unittest
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
+from harness import ROOT, THIRD_PARTY
+
 SCRIPT = """
 |import os, unittest
 |class Base(unittest.TestCase):
@@ -38,9 +39,10 @@ class Tiers(unittest.TestCase):
 
     def configure(self, options="LABEL unit REST_CLASSES Inherits TRAINING_CLASSES Training", train="ON", code=0):
         (self.folder / "CMakeLists.txt").write_text(
-            "cmake_minimum_required(VERSION 3.25)\nproject(sample NONE)\nenable_testing()\n"
+            "cmake_minimum_required(VERSION 4.4)\nproject(sample NONE)\nenable_testing()\n"
             f'include("{ROOT}/cmake/tests.cmake")\ntideline_python_test(sample sample.py {options})\n')
-        return self.call("cmake", ".", "-GNinja", "-DTIDELINE_TESTS=ON", f"-DTIDELINE_TRAIN={train}", code=code)
+        return self.call("cmake", ".", "-GNinja", "-DTIDELINE_TESTS=ON", f"-DTIDELINE_TRAIN={train}",
+                         f"-DTIDELINE_THIRD_PARTY={THIRD_PARTY}", code=code)
 
     def cases_run_by(self, *command):
         (self.folder / "ran").write_text("")

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Writes the chart's Fleet and Task definitions from the JSON schemas of the fleet and cluster files. Run it after editing those.
 
 Kubernetes takes only structural schemas: no references, and one type for each key. A key with several forms is left to the

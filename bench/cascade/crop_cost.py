@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The caller's processor time for a second model: decoding a frame of 1920 x 1080 pixels, and cropping and sending four boxes.
 
 Usage: crop_cost.py TIDELINE. The nodes are other processes, so the models' own time is not counted. Two runs of different length

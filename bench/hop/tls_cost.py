@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """What TLS adds to YOLOX-nano's processor time for a JPEG: tls_cost.py YOLOX_NANO.onnx PHOTO.jpg
 
 It needs root, and the model's .yaml beside it. bench/README.md has the method. The exit code is 1 beyond the goal.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The operator at the scale of Li, Ota and Dong, 1,000 tasks on 90 edge nodes, beside a tenth of that.
 
     make package && tools/setup kubernetes && bench/kubernetes/scale.py [--size TASKS,NODES]...

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Latency of private inference, preprocessing included, beside its prediction.
 
 All three links of examples/clusters/private.yaml are shaped. Exit code 1 if a median is above the goal of 1 s, a result differs

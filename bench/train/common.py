@@ -1,16 +1,6 @@
 """What the benchmarks of training share: the nets that they train."""
-import os
-import sys
-
-try:
-    import onnx
-    from onnx import TensorProto, helper
-except ImportError:
-    # Debian's Python has it, where `python3` is another one.
-    DEBIAN = "/usr/bin/python3"
-    if sys.executable == DEBIAN or not os.path.exists(DEBIAN):
-        sys.exit(f"{sys.executable} has no onnx module: install python3-onnx (tools/setup bench does)")
-    os.execv(DEBIAN, [DEBIAN, *sys.argv])
+import onnx
+from onnx import TensorProto, helper
 
 
 def write_net(path, sizes):

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a finite run reports is what its sinks have accepted: with a slow reader, a broker that denies, and a disk that fills."""
 import http.server
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """The guide to phone alerts, against a real ntfy server on loopback. `tools/setup ntfy` installs the server."""
 import datetime
 import io

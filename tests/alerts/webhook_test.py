@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Alerts of a camera that a node reads, from the coordinator and from the node itself, at a webhook on loopback."""
 import base64
 import datetime

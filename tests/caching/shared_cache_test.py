@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Two devices, a gateway and a server as real processes. Results are compared with Python's onnxruntime on the unsplit model."""
 import base64
 import contextlib

@@ -1,10 +1,9 @@
 """The second model's results without Tideline: Pillow crops and resizes, and Python's onnxruntime runs the unsplit model."""
-import io
 import itertools
 import math
-import subprocess
 
 import numpy
+import onnxruntime
 from harness import THIRD_PARTY
 from PIL import Image
 
@@ -14,24 +13,12 @@ RECOGNISER = NETWORKS / "ch_PP-OCRv4_rec_infer.onnx"
 CLASSIFIER = NETWORKS / "ch_ppocr_mobile_v2.0_cls_infer.onnx"
 CHARACTERS = NETWORKS / "ppocr_keys_v1.txt"
 
-# The Python that has onnxruntime has no Pillow.
-INFER = """
-import io, sys, numpy, onnxruntime
-options = onnxruntime.SessionOptions()
-options.intra_op_num_threads = 1
-session = onnxruntime.InferenceSession(sys.argv[1], options)
-outputs = io.BytesIO()
-numpy.savez(outputs, *(session.run(None, {"x": x})[0][0] for x in numpy.load(io.BytesIO(sys.stdin.buffer.read())).values()))
-sys.stdout.buffer.write(outputs.getvalue())
-"""
-
 
 def infer(model, inputs):
-    packed = io.BytesIO()
-    numpy.savez(packed, *inputs)
-    done = subprocess.run([THIRD_PARTY / "tritonclient/bin/python", "-c", INFER, model], input=packed.getvalue(),
-                          stdout=subprocess.PIPE, check=True, timeout=120)
-    return list(numpy.load(io.BytesIO(done.stdout)).values())
+    options = onnxruntime.SessionOptions()
+    options.intra_op_num_threads = 1
+    session = onnxruntime.InferenceSession(model, options)
+    return [session.run(None, {"x": x})[0][0] for x in inputs]
 
 
 def crop(image, box, pad=0.0):

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A second model on a detector's crops: real nodes, PP-OCR's trained networks and a photographed page."""
 import json
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs a real deployment through seeded faults, and checks that no event is lost, misrouted, reordered or wrong.
 
 The seed fixes the schedule and the edits; the timing of the processes differs from run to run. Exit code 1: a violation.

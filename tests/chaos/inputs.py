@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Sensors, sound and visits through seeded faults and edits that overlap. See README.md."""
 import argparse
 import collections

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Operators under overlapping outages, edits and handovers. Every result arrives, and every enter gets its leave.
 
 SEED and ROUNDS in the environment select the sequence. Three rounds have each edit and each kind of handover.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`serve` under overlapping node faults and edits of its models, while a client keeps asking.
 
 Every result comes from a complete file, none from an older file than the one before, and the metrics count every request.

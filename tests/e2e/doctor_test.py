@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Each finding of `tideline doctor` comes from a real fault of real nodes on loopback."""
 import contextlib
 import glob

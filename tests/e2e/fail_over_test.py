@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A site loses its coordinator, its state or its server: real nodes, coordinators and cameras with numbered frames."""
 import json
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A fleet follows its site: it leaves a slow gateway and returns, and loses no request when its server dies or freezes."""
 import json
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Tasks arrive at a full server on real nodes. The profiles are made up, so the host's speed decides nothing."""
 import json
 import unittest

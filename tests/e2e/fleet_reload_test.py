@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`fleet reload` applies edits to a running site. Tasks that an edit does not change keep their cameras and lose no event."""
 import collections
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Fleets on real nodes without the one path through a gateway to a server: one machine, two servers, replicas and pins."""
 import json
 import pathlib

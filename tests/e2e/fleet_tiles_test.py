@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A task that no cut admits runs in tiles on real nodes, and has the events of the unsplit model while nodes fail and return."""
 import json
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An update of a model changes weights and labels together or not at all, in `run`, `serve`, a fleet and a site."""
 import contextlib
 import json

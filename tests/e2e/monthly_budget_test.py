@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A link's monthly budget on real nodes: the count outlives the coordinator, a spent budget keeps frames local, edits apply."""
 import json
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A gateway publishes its cameras' events itself, with or without the coordinator: real nodes, mosquitto and an HTTP server."""
 import json
 import pathlib

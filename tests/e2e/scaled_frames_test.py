@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Video is scaled for each model in the decoder process, and results and images are still those of the camera's own frame.
 
 The camera shows a red square. The model returns the centre of the red pixels of its input as a box.

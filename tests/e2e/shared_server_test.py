@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Callers move layers to their gateways while the server is full. All nodes take made-up times, far above the real ones."""
 import json
 import re

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`node --slowdown-profile`. The made-up times are far above the real ones, and are checked only as lower bounds."""
 import json
 import unittest

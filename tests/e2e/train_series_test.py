@@ -1,21 +1,11 @@
 """Training on recordings. NumPy cuts the windows again, and Python's onnxruntime runs the written models on them."""
 import json
-import os
 import re
-import sys
 import unittest
 
-from harness import THIRD_PARTY, Case
-
-
-try:
-    import onnxruntime
-except ImportError:
-    PYTHON = str(THIRD_PARTY / "tritonclient/bin/python")
-    assert sys.executable != PYTHON, "tools/setup test installs onnxruntime"
-    os.execv(PYTHON, [PYTHON, "-B", *sys.argv])
-
 import numpy as np
+import onnxruntime
+from harness import Case
 
 LENGTH, HOP = 16, 4
 WINDOW = {"window": {"length": LENGTH, "hop": HOP}}

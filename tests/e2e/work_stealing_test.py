@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Several sources share real nodes by work stealing: results, bytes on links, faults, and edits of a running fleet."""
 import json
 import signal

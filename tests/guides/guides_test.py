@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """The README and the tutorials work as written, and each page shows what its commands print.
 
 reader.py states what is substituted. With --record, the commands plan with measured times and their output is written into the

@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """The Kubernetes guide on one machine with a real kubelet, from the Secrets to `helm uninstall`. See README.md.
 
 The commands are read from the guide. The example's second gateway is absent, and the cloud node shares the first one's machine.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Every source, executor and gate through every entry point: a cell equals the unsplit model, or is refused with a reason.
 
 Runs a subset with every pair of values, or all cells with TIDELINE_THOROUGH=1.

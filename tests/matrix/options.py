@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Every option at every entry point: it has its effect on real nodes, or is refused with the reason of the tables.
 
 The cells come from docs/reference/commands.md, which task_test keeps equal to the tables of options and rules.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Variants through every entry point, on real nodes whose server is killed and restarted.
 
 Each file of the model gives another class, so a result shows which one computed it, whatever its event says. The profiles have

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Nodes that are started without options serve their own account and invited machines, and nobody else.
 
 Three machines on one switch, each with a network namespace and a home folder of its own.

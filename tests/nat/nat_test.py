@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Two sites behind different NATs share a server over TLS. Only the server accepts connections from outside.
 
 Each site runs its gateway, a camera and its coordinator. One gateway has the cluster address 127.0.0.1, the other a private one.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`tideline operator` with a real node and a mock API server: faulty resources, takeovers and a deleted Lease."""
 import hashlib
 import json

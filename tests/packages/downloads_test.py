@@ -27,7 +27,7 @@ class WheelOnDebian13(BundleTest):
     def install(self):
         run(sys.executable, "-m", "venv", self.folder / "host")
         run(self.folder / "host/bin/pip", "download", "--python-version=3.13", "--only-binary=:all:", "--dest", self.folder,
-            built("*.whl"), "numpy==2.4.6", "nanobind-backend==1.0.0", umask=0o022)
+            built("*.whl"), "numpy==2.6.0", "nanobind-backend==1.0.0", umask=0o022)
         self.shell("python3 -m venv .; pip install --no-index --no-compile --find-links . ./tideline-*.whl")
 
     def check_split(self):

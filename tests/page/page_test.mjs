@@ -273,7 +273,8 @@ pathlib.Path("scene.jpg").write_bytes(frames.jpeg(0, 0))
 config = frames.model_config(False)
 config["output"]["labels"][0] = ${JSON.stringify(kNasty)}
 pathlib.Path("detector.yaml").write_text(json.dumps(config))`;
-  execFileSync('/usr/bin/python3', ['-B', '-c', script], { cwd: folder, env: { PYTHONPATH: join(source, 'tests/chaos') } });
+  const python = join(packages, 'python/bin/python');
+  execFileSync(python, ['-B', '-c', script], { cwd: folder, env: { PYTHONPATH: join(source, 'tests/chaos') } });
   writeFileSync(join(folder, 'one.yaml'), `version: 2\nnodes: [{name: gw2, tier: edge, address: "${address}"}]\n`);
   writeFileSync(
     join(folder, 'yard.yaml'),

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`plan --private`, `run --private` and the nodes' two roles. NumPy judges the results, and taps on the links the traffic."""
 import concurrent.futures
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's program has every option, key, column position, exit code, route, header and topic of the released ones, and reads
 the inputs that they read.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The upgrade from the previous release ($TIDELINE_PREVIOUS) to today's program ($TIDELINE_BINARY): docs/operate/upgrade.md.
 
 Today's program continues what the previous one has stored. If their protocols differ, each refuses the other by name.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Goal: a coordinator's costs follow its peers and the changes, not its tasks; limits are named before a fleet meets them.
 
 Method: 10 gateways and 100 tasks on real nodes, with limits on counts. bench/fleet/scale measures the times.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Sensor readings through the real program. The model weighs each position of a window differently, and NumPy is the reference."""
 import json
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """Two sites with a camera of the same name, as a real Home Assistant sees them. `tools/setup home-assistant` installs it.
 
 Everything runs in a network namespace that has only loopback. Home Assistant must log no warning about MQTT or templates.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """The service guide under real systemd, from installing the package to purging it: systemd_test.py [PACKAGE.deb]
 
 The default is the package of `make package`. It needs root and `tools/setup guest`. The commands and options are read from the

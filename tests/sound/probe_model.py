@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Writes a model that returns its window, and counts in its state the windows since the last reset."""
 import sys
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's programs continue the alarms of site-alarms-1 (README.md). `--write FOLDER` writes such a sample."""
 import json
 import pathlib

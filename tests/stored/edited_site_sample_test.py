@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's programs continue site-0a27a75a and its killed edits (README.md). `--write FOLDER` writes such a sample, with strace."""
 import io
 import itertools

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's programs use the origin and the public pieces of fetched-model-1 (README.md). `--write FOLDER` writes such a sample."""
 import os
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A site and a model that read Latin-1 files without `encoding` keep their names (latin1-site-1 in README.md)."""
 import json
 import math

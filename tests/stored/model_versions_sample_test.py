@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's `watch` uses the kept and the previous model of site-versions-1 (README.md). `--write FOLDER` writes such a sample."""
 import pathlib
 import re

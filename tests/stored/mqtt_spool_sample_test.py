@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's coordinator continues the MQTT session and the join of input-spool-2-mqtt and -3-mqtt (README.md).
 
 `--write FOLDER` writes such a sample.

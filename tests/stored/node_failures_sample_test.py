@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's programs take over the results and failures of node-failures-1 (README.md). `--write FOLDER` writes such a sample."""
 import gzip
 import json

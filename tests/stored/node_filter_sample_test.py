@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's programs take over the filter models of node-filter-1 (README.md). `--write FOLDER` writes such a sample."""
 import gzip
 import io

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's gateway resumes the hedged stream of node-hedging-1 (README.md). `--write FOLDER` writes such a sample."""
 import pathlib
 import shutil

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's nodes resume node-{strips,neurons,private,exit}-1 (README.md). `--write FOLDER` writes such samples."""
 import json
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's nodes resume the tiles of node-tiles-1 and node-tiles-merged-1 (README.md). `--write FOLDER` writes the latter."""
 import pathlib
 import shutil

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's programs open the login and the spooled notifications of site-phone-1 (README.md). `--write FOLDER` writes such a sample."""
 import base64
 import http.client

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Writes the sample of a release: TIDELINE_BINARY=PROGRAM release_sample.py tests/stored/release-COMMIT [PART...]
 
 Each part is a folder (README.md). release_test.py opens them with the same classes. Profiles record the host name, so run it

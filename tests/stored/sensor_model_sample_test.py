@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's programs run and retrain the model folders of sensor-model-1 and -2 (README.md). `--write FOLDER` writes the latter."""
 import json
 import math

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's programs continue the site and the server of site-f22d0f91 (README.md). `--write FOLDER` writes such a sample."""
 import json
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Today's programs run site-trust-1 with its certificates and invitations (README.md). `--write FOLDER` writes such a sample."""
 import json
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The site of the samples site-COMMIT. As a program it writes such a sample: stored_site.py BINARY FOLDER.
 
 The site is stopped with events queued for a broker and an HTTP server, and with results in the gateway's store.

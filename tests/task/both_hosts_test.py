@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Outages and edits have the same effect on a task whether the coordinator or a node reads its source."""
 import json
 import signal

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An option or a file means the same at every entry point. The judges are Python's onnxruntime and numpy."""
 import http.client
 import json

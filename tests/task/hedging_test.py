@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A slow link fails no request, so only hedges move the results to the gateway and back. NumPy judges the state."""
 import json
 import signal

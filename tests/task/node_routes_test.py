@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Strips, neurons and private inference on a node's own camera, and tasks submitted for a spare model. NumPy judges them."""
 import json
 import signal

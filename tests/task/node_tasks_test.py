@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A node hosts readings, sound, state and second models, with or without the coordinator. NumPy and onnxruntime judge it."""
 import io
 import json
@@ -303,7 +303,7 @@ class Signals(SiteTest):
         # Window 30 has speech in its context, and the next ten are within the hold time.
         is_sent = [not 41 <= i < 60 for i in range(90)]
         expected = json.loads(subprocess.check_output(
-            [reference.THIRD_PARTY / "tritonclient/bin/python", "-B", "-c", SILERO, self.folder / "pause.wav",
+            [sys.executable, "-B", "-c", SILERO, self.folder / "pause.wav",
              json.dumps(is_sent)], cwd=TESTS / "sound", timeout=TIMEOUT_S))
         site.wait_for_task("hall", lambda task: task["state"] == "ended")
         events = site.wait_for_events(NODE, "hall", len(is_sent))

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Three boards around a hub cut their own cameras' frames into tiles. The boxes of the unsplit model are known for each frame."""
 import json
 import signal

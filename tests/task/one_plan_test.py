@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What `plan` prints can be typed into `run` and `serve`, and means the same there."""
 import http.client
 import json

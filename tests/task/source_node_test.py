@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One cluster file serves all gateways: where requests start, and what commands say about it."""
 import json
 import re

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Visits through real nodes, a coordinator and mosquitto. The scene has a person who stays, and a car that the test parks."""
 import datetime
 import json
