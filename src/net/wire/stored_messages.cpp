@@ -62,7 +62,7 @@ void visit_stream_sink(Codec& codec, Ref<Codec, StreamSink> sink) {
 // For an optional field that is known to be present: a reader creates it.
 template <class Codec, class Optional>
 auto& present_value(Optional& field) {
-  if constexpr (Codec::kReading) field.emplace();
+  if constexpr (Codec::kReading) field = typename Optional::value_type{};
   return *field;
 }
 
