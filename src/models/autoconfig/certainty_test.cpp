@@ -202,7 +202,7 @@ TEST_F(CertaintyTest, ClassifiersFollowTheirFiles) {
   EXPECT_EQ(reading.config.output->steps.front().kind, OutputKind::kSoftmax);
   EXPECT_THAT(reading.config.output->labels, ElementsAre("a\u00a0b", "it's \"x\"", "o'clock"));
   onnx::ModelProto broken = classifier();
-  test::say(broken, "names", "{0: 'a', 5: 'b'}");
+  test::say(broken, "names", "{1: 'a', 5: 'b'}");
   EXPECT_THAT(read(broken).value().notes, Contains(HasSubstr("`names` in the file is not used")));
   write("config.json", R"({"model_type": "vit", "problem_type": "multi_label_classification"})");
   EXPECT_EQ(read(classifier()).value().config.output->steps.front().kind, OutputKind::kSigmoid);

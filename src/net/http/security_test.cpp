@@ -49,7 +49,7 @@ TEST(HttpCredential, ParsesHeaders) {
     EXPECT_EQ(credential.login->password, password);
   }
   // The last two have no colon, and a zero byte.
-  for (const char* value : {"", "Bearer", "Bearer ", "Digest YTpi", "Basic ====", "Basic YTp", "Basic YWJj", "Basic YTpiAGM="})
+  for (const char* value : {"", "Bearer", "Bearer ", "Digest YTpi", "Basic ====", "Basic YTpiO", "Basic YWJj", "Basic YTpiAGM="})
     EXPECT_TRUE(parse_credential(value, "").empty()) << value;
 }
 
