@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/file_text.h"
 #include "core/base/units.h"
 #include "core/image/jpeg_header.h"
 #include "core/tensor/npy.h"
@@ -29,6 +30,8 @@ constexpr std::size_t kStrayMax = 32;
 // So many starts in the same bytes may turn out to be none before all of these are passed over: whatever a stream holds, a byte
 // of it is read a few times and no more.
 constexpr int kTriesMax = 16;
+// Enough to name another format.
+constexpr std::size_t kMagicBytes = 16;
 constexpr const char* kBreaksOff = "a frame is truncated by the start of the next one";
 
 Error broken(std::string what) { return {ErrorCode::kCorrupt, std::move(what)}; }
@@ -161,6 +164,8 @@ std::optional<FrameCutter::Cut> FrameCutter::next() {
     if (kind_ == Kind::kJpeg)
       if (const auto header = read_jpeg_header(cut.frame)) further_images_ = further_image_sizes(*header);
     text_ = 0;
+    is_at_line_start_ = true;
+    other_format_.clear();
     trailer_ = kind_ == Kind::kJpeg && !is_doubted_ ? kTrailerMax : 0;
     drop(**end);
     return cut;
@@ -183,6 +188,11 @@ Status FrameCutter::find_start() {
   for (; has(at + 1); ++at) {
     const auto kind = kind_at(at);
     if (kind == Kind::kUnknown) {
+      if (is_at_line_start_ && other_format_.empty()) {
+        if (!has(at + kMagicBytes) && !is_quiet_) break;
+        other_format_ = mistaken_for(left().substr(at, kMagicBytes));
+      }
+      is_at_line_start_ = byte(at) == '\n';
       if (byte(at) == 0 || (is_text(byte(at)) && ++text_ <= kTextMax)) continue;
       is_doubted_ = true;
       if (trailer_ > 0)
@@ -198,7 +208,7 @@ Status FrameCutter::find_start() {
   }
   if (kind_ == Kind::kUnknown) drop(at);
   if (is_clean) return {};
-  return broken("expected a JPEG, a PNG or an .npy array, found other data");
+  return broken("expected a JPEG, a PNG or an .npy array, found other data" + other_format_);
 }
 
 Result<std::optional<std::size_t>> FrameCutter::find_end() {

@@ -89,6 +89,9 @@ class FrameCutter {
   std::size_t trailer_ = 0;   // so many other bytes may still follow the last frame
   std::size_t tried_ = 0;     // so far frames that were none have been read
   int tries_ = 0;             // how many of them
+  // A file of another format may begin here: behind a frame, or behind the headers of a part.
+  bool is_at_line_start_ = true;
+  std::string other_format_;  // mistaken_for() of what has come since the last frame
   // The sizes of the images that the last frame lists, and that have not come yet.
   std::vector<std::size_t> further_images_;
 };

@@ -194,6 +194,13 @@ TEST(FrameCutter, ATrailerBehindAJpegIsNoDamage) {
   EXPECT_THAT(cut(frames[0] + std::string(500, '\x80'), 64), testing::ElementsAre(frames[0], HasSubstr("other data")));
 }
 
+TEST(FrameCutter, AnotherFormatIsNamed) {
+  const std::string webp = std::string("RIFF\x84\0\0\0WEBPVP8 ", 16) + std::string(124, '\x80');
+  for (const std::size_t piece : {1, 4096})
+    for (const std::string before : {"", "--boundary\r\n\r\n"})
+      EXPECT_THAT(cut(before + webp, piece), testing::ElementsAre(HasSubstr("WebP image: save it as JPEG or PNG")));
+}
+
 TEST(FrameCutter, StrayBytesBetweenSegmentsStayInTheFrame) {
   std::string padded = jpeg(32, 4);
   padded.insert(padded.find("\xff\xdb"), std::string(3, '\0'));
