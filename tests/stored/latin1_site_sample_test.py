@@ -38,6 +38,15 @@ class StoredLatin1(unittest.TestCase):
         self.assertIn("set `encoding`", done.output)
         self.assertEqual(self.encodings(), migrated)
 
+    def test_a_file_that_was_absent_is_migrated_later(self):
+        today = self.folder / "today.csv"
+        text = today.read_text(encoding="latin-1")
+        today.unlink()
+        tideline("watch --site home --dashboard off --profile-time 0.1", cwd=self.folder, exit_code=None)
+        today.write_text(text, encoding="utf-16-le")
+        tideline("watch --site home --dashboard off --profile-time 0.1", cwd=self.folder)
+        self.assertEqual(self.encodings()["named"], "utf-16le")
+
     def test_a_model_is_retrained_with_the_same_fields(self):
         rows = "".join(f"{1770976800 + 60 * n},{SENSOR},{30 + math.sin(n):.1f}\n" for n in range(150))
         (self.folder / "pumps.csv").write_text(f"time,pump,{FIELD}\n{rows}", encoding="latin-1")

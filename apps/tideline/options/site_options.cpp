@@ -70,7 +70,7 @@ Status enter_site(const Context& context, const std::string& folder) {
   TIDELINE_CHECK_OK(site::FolderEdit::recover(folder));
   TIDELINE_TRY(const std::vector<std::string> files, site::migrate_encodings(folder));
   for (const std::string& file : files)
-    print_note(context, fmt::format("{} is not UTF-8, so its source now has `encoding: latin1`, as which it was read before",
+    print_note(context, fmt::format("{} is not UTF-8, so its source now has the `encoding` in which it was read before",
                                     printable(file, 400)));
   return {};
 }

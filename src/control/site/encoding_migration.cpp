@@ -17,12 +17,14 @@ namespace tideline::site {
 namespace {
 
 // Those releases read no larger one.
-constexpr Bytes kLatin1FileBytesMax = Bytes{512} << 20;
+constexpr Bytes kGuessedFileBytesMax = Bytes{512} << 20;
 
-bool is_latin1_file(const std::string& path) {
-  const auto bytes = read_file(path, kLatin1FileBytesMax);
+// As those releases guessed it; empty if the file needs no key.
+std::string_view guessed_encoding(std::string_view bytes) {
+  if (bytes.size() < 2 || !marked_encoding(bytes).empty()) return "";
+  if ((bytes[0] == '\0') != (bytes[1] == '\0')) return bytes[1] == '\0' ? "utf-16le" : "utf-16be";
   // The last line may end inside a character.
-  return bytes && marked_encoding(*bytes).empty() && !is_utf8(std::string_view(*bytes).substr(0, bytes->find_last_of("\r\n")));
+  return is_utf8(bytes.substr(0, bytes.find_last_of("\r\n"))) ? "" : "latin1";
 }
 
 Result<std::vector<YamlNode>> task_nodes(const std::string& text) {
@@ -42,6 +44,7 @@ Result<std::vector<std::string>> migrate_encodings(const std::string& folder) {
   auto text = read_file(path_in(folder, kFleetFile), limits::kYamlFileBytesMax);
   if (!text) return files;
   const auto tasks = task_nodes(*text);
+  bool has_seen_all = true;
   for (std::size_t i = 0; tasks && i < tasks->size(); ++i) {
     auto task = (*tasks)[i].map();
     if (!task) continue;
@@ -49,19 +52,23 @@ Result<std::vector<std::string>> migrate_encodings(const std::string& folder) {
     if (!frames.present() || !series::names_readings(frames)) continue;
     auto source = series::read_reading_source(frames);
     if (!source || source->kind != series::ReadingSource::Kind::kFile || !source->format.encoding.empty()) continue;
-    std::vector<std::string> path{"tasks", std::to_string(i), "frames"};
-    const std::string value =
-        frames.map() ? "latin1" : fmt::format("{{file: {}, encoding: latin1}}", yaml_string(source->target));
-    if (frames.map()) path.emplace_back("encoding");
+    const std::string written = yaml_string(source->target);
     series::resolve_paths(*source, folder);
-    if (!is_latin1_file(source->target)) continue;
+    const auto bytes = read_file(source->target, kGuessedFileBytesMax);
+    // It may be on a disk that is not mounted yet.
+    has_seen_all = has_seen_all && (bytes || bytes.error().code != ErrorCode::kNotFound);
+    const std::string encoding(bytes ? guessed_encoding(*bytes) : "");
+    if (encoding.empty()) continue;
+    std::vector<std::string> path{"tasks", std::to_string(i), "frames"};
+    if (frames.map()) path.emplace_back("encoding");
+    const std::string value = frames.map() ? encoding : fmt::format("{{file: {}, encoding: {}}}", written, encoding);
     TIDELINE_TRY(*text, edit_yaml(*text, path_in(folder, kFleetFile), path, value));
     files.push_back(source->target);
   }
-  settings->states_encodings = true;
+  settings->states_encodings = has_seen_all;
   if (files.empty()) {
     // A site must also start on a full disk. The next command tries again.
-    if (tasks) (void)write_private_file(path_in(folder, kSettingsFile), settings_yaml(*settings));
+    if (tasks && has_seen_all) (void)write_private_file(path_in(folder, kSettingsFile), settings_yaml(*settings));
     return files;
   }
   TIDELINE_TRY(const auto edit, FolderEdit::begin(folder));
