@@ -77,7 +77,7 @@ class RowCursor {
         return split_cells(text_.substr(at_, end - at_), delimiter, cells) &&
                !split_cells(text_.substr(at_, first - at_), delimiter, cells) && cells.back().find('"') == std::string::npos;
       };
-      return end - at_ <= kRowBytesMax && std::ranges::any_of(std::string_view(",;\t"), is_one_row) ? end : first;
+      return end - at_ <= kRowBytesMax && std::ranges::any_of(std::string_view(",;\t|"), is_one_row) ? end : first;
     }
     return first;
   }
@@ -220,8 +220,9 @@ struct DecodedText {
     TIDELINE_TRY(text, text_of(is_stated ? converted : bytes, name, storage));
     // The end-of-file mark of DOS.
     if (text.ends_with('\x1a')) text.remove_suffix(1);
-    has_invalid = is_stated ? is_damaged(text) : !is_utf8(text);
-    if (is_stated || !has_invalid) return {};
+    const bool is_converted = is_stated || marked_encoding(bytes).starts_with("UTF-16");
+    has_invalid = is_converted ? is_damaged(text) : !is_utf8(text);
+    if (is_converted || !has_invalid) return {};
     TIDELINE_TRY(converted, to_utf8(text, "UTF-8"));
     text = converted;
     return {};

@@ -136,10 +136,20 @@ TEST_F(ReadingParser, NamesAreReadInTheStatedEncodingOrRefused) {
   EXPECT_THAT(file_of("id,x\n\201,1\n", {.sensor = "id", .encoding = "cp1252"}).error, HasSubstr("f.csv:2: the name"));
 }
 
+TEST_F(ReadingParser, AQuotedCellMaySpanLinesWithEverySeparator) {
+  for (const char separator : {',', ';', '\t', '|'}) {
+    std::string text = "x,note,y\n1,\"a\nb\",2\n3,c,4\n";
+    std::ranges::replace(text, ',', separator);
+    EXPECT_EQ(file_of(text).values(), (Table{{1, 2}, {3, 4}})) << text;
+  }
+}
+
 TEST_F(ReadingParser, InvalidBytesMatterOnlyWhereTheyAreRead) {
   for (const char* text : {"K\374hlraum\nx,y,Ger\344t\n1,2,L\374fter\n", "{\"x\":1,\"y\":2,\"Ger\344t\":\"L\374fter\"}\n"})
     EXPECT_EQ(file_of(text).values(), (Table{{1, 2}})) << text;
   EXPECT_THAT(sensors_of(file_of("x,id\n1,K\u00fchler\n2,K\303", {.sensor = "id"})), ElementsAre("K\u00fchler", "malformed"));
+  EXPECT_THAT(sensors_of(file_of(std::string_view("\377\376x\0,\0i\0\n\0001\0,\0K\0\n\0002\0,\0K\0h", 25), {.sensor = "i"})),
+              ElementsAre("K", "malformed"));
   EXPECT_THAT(file_of("x,y\n1,2\n\377\3763,4\n").faults(), ElementsAre(ReadingFault::kNone, ReadingFault::kMalformed));
   const ReadingFormat accented{.fields = {"\u00e4"}};
   for (const auto& [text, format] : std::vector<std::pair<std::string, ReadingFormat>>{{"x,\344\n1,2\n", {}},

@@ -197,18 +197,22 @@ std::optional<TimeCell> parse_usual(std::string_view cell, DateOrder stated) {
 
 std::optional<TimeCell> parse_by_pattern(std::string_view cell, std::string pattern) {
   const auto has = [&](std::string_view part) { return pattern.find(part) != std::string::npos; };
-  // As Python writes fractions; and an offset may have a colon.
-  if (has("%f")) pattern.replace(pattern.find("%f"), 2, "%E*f");
-  if (has("%z")) pattern.replace(pattern.find("%z"), 2, "%Ez");
+  // Fixed text at the end, as in "%H:%M:%SZ", may be a zone.
+  const std::string ending(trim_blanks(std::string_view(pattern).substr(std::min(pattern.rfind('%') + 2, pattern.size()))));
+  // As Python writes fractions. An offset may have a colon, and a year may have digits behind it.
+  for (const auto& [written, read] : {std::pair{"%f", "%E*f"}, {"%z", "%Ez"}, {"%Y", "%E4Y"}})
+    if (has(written)) pattern.replace(pattern.find(written), 2, read);
   const std::optional<double> ms = ms_by(pattern, cell);
   if (!ms) return std::nullopt;
   const auto has_any = [&](std::initializer_list<std::string_view> parts) { return std::ranges::any_of(parts, has); };
   using enum TimeCell::Kind;
-  return TimeCell{.kind = !has_any({"%Y", "%y", "%F", "%D", "%s"}) ? kTimeOfDay
-                          : has_any({"%Ez", "%s"})                 ? kUtc
+  TimeCell time{.kind = !has_any({"%E4Y", "%y", "%F", "%D", "%s"}) ? kTimeOfDay
+                        : has_any({"%Ez", "%s"})                   ? kUtc
                                                                    : kLocal,
-                  .ms = {ms, ms, ms},
-                  .has_time_of_day = has_any({"%H", "%I", "%T", "%R", "%s"})};
+                .has_time_of_day = has_any({"%H", "%I", "%T", "%R", "%s"})};
+  if (time.kind == kLocal && !read_zone(ending, time)) time.zone.clear();
+  time.ms.fill(*ms - 60'000.0 * time.zone_minutes);
+  return time;
 }
 
 }  // namespace
@@ -230,10 +234,11 @@ bool is_time_format(const std::string& pattern) {
   if (const std::size_t fraction = written.find("%f"); fraction != std::string::npos) written.replace(fraction, 2, "0");
   const auto cell = parse_by_pattern(cctz::format(written, cctz::time_point<cctz::seconds>(cctz::seconds(kProbe)), {}), pattern);
   if (!cell || pattern.find("%Z") != std::string::npos) return false;
+  const double written_ms = cell->ms[0].value_or(0) + 60'000.0 * cell->zone_minutes;
   const bool is_date = cell->kind != TimeCell::Kind::kTimeOfDay;
   const std::int64_t whole = is_date ? kProbe : kProbe % 86'400;
   return std::ranges::any_of(std::array{1, 60, 3600, is_date ? 86'400 : 1},
-                             [&](std::int64_t unit) { return cell->ms[0] == 1e3 * static_cast<double>(whole - whole % unit); });
+                             [&](std::int64_t unit) { return written_ms == 1e3 * static_cast<double>(whole - whole % unit); });
 }
 
 std::optional<std::string> date_of_digits(std::string_view text, std::size_t form) {

@@ -1,5 +1,7 @@
 #include "core/series/time_zones.h"
 
+#include <algorithm>
+#include <array>
 #include <cmath>
 #include <cstdlib>
 #include <ctime>
@@ -17,8 +19,11 @@ constexpr std::size_t kFoundZonesMax = 64;
 // Words that name a zone, but not which: CST lies in America and in China, and many who write CET mean its summer time too.
 constexpr std::string_view kZoneWords =
     " acdt acst adt aedt aest akdt akst ast awst brt bst cdt cest cet cst edt eest eet est hkt hst ist jst kst mdt mesz mez msk"
-    " mst nzdt nzst pdt pst sast sgt wet eastern pacific ";
-constexpr std::string_view kZoneAreas = " africa america asia atlantic australia brazil canada etc europe indian pacific us ";
+    " mst nzdt nzst pdt pht pst sast sgt wet wib wita ept cpt mpt ppt central eastern mountain pacific universal zulu ";
+// Only in capitals.
+constexpr std::string_view kShortZoneWords = " CT ET MT PT ";
+constexpr std::string_view kZoneAreas = " africa america antarctica asia atlantic australia europe ";
+constexpr std::string_view kOtherZoneAreas = " brazil canada etc indian pacific us ";
 
 std::optional<cctz::time_zone> load_zone(const std::string& name) {
   if (const auto minutes = offset_minutes(name))
@@ -58,12 +63,30 @@ std::optional<Moments> moments_in(const std::optional<cctz::time_zone>& zone, do
   return Moments{first_ms, fits(after) && !is_day ? ms - after : first_ms};
 }
 
+// "Berlin" or "New York", by the database, and names such as "Alaska Standard Time".
+bool is_zone_description(std::string text) {
+  const std::string lower = lower_case(text);
+  if (lower.ends_with(" standard time") || lower.ends_with(" daylight time")) return !lower.starts_with("local");
+  std::ranges::replace(text, ' ', '_');
+  return std::ranges::any_of(std::array{"Africa/", "America/", "Asia/", "Australia/", "Europe/", "Pacific/"},
+                             [&](const char* area) { return load_zone(area + text).has_value(); });
+}
+
+// "TimeCET" as "Time CET".
+std::string with_separate_capitals(std::string text) {
+  for (std::size_t at = 1; at + 1 < text.size(); ++at) {
+    const auto is_capital = [&](std::size_t i) { return text[i] >= 'A' && text[i] <= 'Z'; };
+    if (text[at - 1] >= 'a' && text[at - 1] <= 'z' && is_capital(at) && is_capital(at + 1)) text.insert(at++, " ");
+  }
+  return text;
+}
+
 }  // namespace
 
 bool is_time_zone(const std::string& text) { return text == "local" || load_zone(text); }
 
 std::string zone_in_name(std::string_view name) {
-  std::string text(name.substr(0, kTimeBytesMax));
+  std::string text = with_separate_capitals(std::string(name.substr(0, kTimeBytesMax)));
   if (const std::size_t minus = text.find("\u2212"); minus != std::string::npos) text.replace(minus, 3, "-");
   const std::string lower = lower_case(text);
   for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
@@ -71,9 +94,11 @@ std::string zone_in_name(std::string_view name) {
     std::string word = lower.substr(at, end - at), rest = text.substr(at, text.find_first_of(")]>", at) - at);
     const auto is_in = [&](std::string_view words) { return words.find(" " + word + " ") != std::string_view::npos; };
     const bool is_bracketed = at > 0 && (text[at - 1] == '(' || text[at - 1] == '[');
-    if (is_in(kZoneAreas) && text[end] == '/') return rest.substr(0, rest.find(' '));
-    if (is_bracketed && (word.empty() ? offset_minutes(rest).has_value() : rest.size() == word.size() && is_zone_name(rest)))
-      return rest;
+    if ((text[end] == '/' && is_in(kOtherZoneAreas)) || ((text[end] == '/' || text[end] == '_') && is_in(kZoneAreas)))
+      return rest.substr(0, rest.find(' '));
+    if (at > 0 && (is_bracketed || (word.empty() && rest.find(':') != std::string::npos)) && offset_minutes(rest)) return rest;
+    if (is_bracketed && ((rest.size() == word.size() && is_zone_name(rest)) || is_zone_description(rest))) return rest;
+    if (at > 0 && rest.size() == word.size() && kShortZoneWords.find(" " + rest + " ") != std::string_view::npos) return rest;
     // In front of other words, "Ist" and "est" mean something else.
     if (is_in(kZoneWords) && (at > 0 || word.size() > 4 || is_zone_name(text.substr(0, end)))) return word;
     const std::size_t found = std::min(word.find("utc"), word.find("gmt"));
@@ -118,7 +143,7 @@ Result<std::optional<Moments>> TimeZones::moments_of(const TimeCell& cell, doubl
   if (lower_case(of_name) == lower_case(::tzname[0]) || lower_case(of_name) == lower_case(::tzname[1]))
     return moments_in(std::nullopt, ms, !cell.has_time_of_day, "");
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("the zone '{}' in the time's name is unclear: set `time_zone` to a name such as Europe/Prague, an "
+               fmt::format("the zone '{}' of the time's column is unclear: set `time_zone` to a name such as Europe/Prague, an "
                            "offset such as +01:00, or local",
                            printable(of_name))};
 }
