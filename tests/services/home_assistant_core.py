@@ -20,6 +20,7 @@ def report(**fields):
 async def add_broker(hass, broker):
     """As a user does in the dialog of the integration."""
     form = await hass.config_entries.flow.async_init("mqtt", context={"source": "user"})
+    await hass.config_entries.flow.async_configure(form["flow_id"], {"next_step_id": "broker"})
     entries = {"broker": broker, "other_settings": {"set_client_cert": False, "set_ca_cert": "off"}}
     result = await hass.config_entries.flow.async_configure(form["flow_id"], entries)
     if result["type"] != "create_entry":
