@@ -36,12 +36,12 @@ jobs:
       TARGET: ${{ matrix.target }}
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends make git ca-certificates zstd
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v7.0.1
         with:
           # For lint and test-previous.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/cache@v4.2.3
+      - uses: actions/cache@v6.1.0
         with:
           path: /var/cache/ccache
           key: ccache-${{ matrix.target }}-${{ github.sha }}

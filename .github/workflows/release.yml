@@ -18,7 +18,7 @@ jobs:
       options: --privileged --init
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends make git ca-certificates
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v7.0.1
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
@@ -28,7 +28,7 @@ jobs:
       - run: make downloads
       - run: make sources
       - run: make test-downloads
-      - uses: actions/upload-artifact@v4.6.2
+      - uses: actions/upload-artifact@v7.0.2
         with:
           name: downloads
           path: build/packages
@@ -41,7 +41,7 @@ jobs:
     timeout-minutes: 30
     strategy:
       matrix:
-        # The tests need Python 3.11 or later.
+        # As on a gateway, the system's own Python runs this test, which needs 3.11 or later.
         include:
           - {release: "22.04", python: python3.11}
           - {release: "24.04", python: python3}
@@ -53,10 +53,10 @@ jobs:
       PYTHON: ${{ matrix.python }}
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends make git ca-certificates ffmpeg "$PYTHON"
-      - uses: actions/checkout@v4.2.2
+      - uses: actions/checkout@v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4.3.0
+      - uses: actions/download-artifact@v8.0.2
         with:
           name: downloads
           path: build/packages
@@ -70,7 +70,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4.3.0
+      - uses: actions/download-artifact@v8.0.2
         with:
           name: downloads
       - run: |
