@@ -44,12 +44,14 @@ PACKAGE_OPTIONS = -DTIDELINE_TRAIN=ON -DTIDELINE_CAMERAS=ON
 ifneq ($(filter-out %=,$(filter -DONNXRUNTIME_ROOT=%,$(CMAKE_ARGS))),)
 export TIDELINE_ENGINE = own
 endif
-# The Python of the tests, once tools/setup has made it.
-export PATH := $(CURDIR)/build/third_party/python/bin:$(PATH)
+# What tools/setup makes: the Python of the tests, and the tools that the system lacks.
+export PATH := $(CURDIR)/build/third_party/python/bin:$(CURDIR)/build/third_party/toolchain/bin:$(PATH)
+# The downloads must run with a gateway's own C++ runtime, so Debian's compiler builds them.
+package-native downloads: export CXX = /usr/bin/g++
 
 # $(call compile,PRESET,CMAKE OPTIONS[,TARGET]). The compiler is chosen when a build folder is first configured.
 define compile
-@mkdir -p build && CXX="$$(tools/compiler)" cmake --preset $1 -Wno-dev $2 $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
+@mkdir -p build && CXX="$$(tools/compiler)" cmake --preset $1 -Wno-author $2 $(CMAKE_ARGS) >build/configure.log || { cat build/configure.log; exit 1; }
 @cmake --build --preset $1 -j $(JOBS) $(if $3,--target $3)
 endef
 
@@ -134,9 +136,9 @@ downloads:
 	$(if $(filter $(NATIVE),$(ARCHITECTURES)),,$(error the wheel needs $(NATIVE) in ARCHITECTURES; `make package` builds without it))
 	@rm -rf build/packages
 	@$(MAKE) --no-print-directory package
-	@python$(file <.python-version) -m venv --clear build/wheel-tools
+	@python3 -m venv --clear build/wheel-tools
 	@build/wheel-tools/bin/pip wheel -q --disable-pip-version-check --no-deps --config-settings build-dir=build/wheel \
-	  --wheel-dir build/packages .
+	  --config-settings cmake.define.TIDELINE_SYSTEM_COMPILER=ON --wheel-dir build/packages .
 	@packaging/portable_wheel.py build/packages/*.whl build/packages/tideline_*_$(NATIVE).deb build/unpacked-$(NATIVE)
 	@$(CHECKSUMS)
 

@@ -9,7 +9,7 @@ from rattler import Gateway, install
 
 
 async def fetch(builds: dict[str, str], folder: Path) -> None:
-    answers = await Gateway().query(["conda-forge"], platforms=["linux-64"], specs=list(builds), recursive=False)
+    answers = await Gateway().query(["conda-forge"], platforms=["linux-64", "noarch"], specs=list(builds), recursive=False)
     records = {record.sha256.hex(): record for answer in answers for record in answer if record.sha256}
     missing = [build for build, digest in builds.items() if digest not in records]
     if missing:

@@ -6,10 +6,10 @@ import sys
 import tarfile
 import unittest
 
-from harness import ROOT, run
+from harness import ROOT, THIRD_PARTY, run
 from support import DETECTOR, PACKAGES, BundleTest, PackageTest, built, write_cluster
 
-PREFIX = "lib/python3.13/site-packages/tideline"
+PREFIX = "lib/python3.14/site-packages/tideline"
 SOURCES = "tideline-third-party-sources_*.tar"
 SPLIT = """
 import numpy, tideline
@@ -21,14 +21,15 @@ with tideline.InferenceSession("cls.onnx", cluster="site.yaml", shapes={"x": [1,
 
 
 class WheelOnDebian13(BundleTest):
-    """It has another Python, and other versions of most libraries, than the system that builds a release."""
-    system = ("trixie", "python3-venv")
+    """It has other versions of most libraries than the system that builds a release."""
+    system = ("trixie",)
 
     def install(self):
         run(sys.executable, "-m", "venv", self.folder / "host")
-        run(self.folder / "host/bin/pip", "download", "--python-version=3.13", "--only-binary=:all:", "--dest", self.folder,
+        run(self.folder / "host/bin/pip", "download", "--only-binary=:all:", "--dest", self.folder,
             built("*.whl"), "numpy==2.6.0", "nanobind-backend==1.0.0", umask=0o022)
-        self.shell("python3 -m venv .; pip install --no-index --no-compile --find-links . ./tideline-*.whl")
+        run("cp", "-r", THIRD_PARTY / "portable/python", self.folder, umask=0o022)
+        self.shell("python/bin/python3 -m venv .; pip install --no-index --no-compile --find-links . ./tideline-*.whl")
 
     def check_split(self):
         run("install", "--mode=644", DETECTOR.with_name("ch_ppocr_mobile_v2.0_cls_infer.onnx"), self.folder / "cls.onnx")
@@ -46,7 +47,7 @@ class WheelOnDebian13(BundleTest):
 
     def test_a_user_installs_it_splits_a_model_and_watches_a_video(self):
         if platform.freedesktop_os_release()["VERSION_CODENAME"] == "bookworm":
-            self.assertIn("-cp311-abi3-manylinux_2_35_", built("*.whl").name)
+            self.assertIn("-cp314-abi3-manylinux_2_35_", built("*.whl").name)
         self.install()
         self.assertIn(" GPL-2.0-or-later", self.shell(f"grep ^License-Expression: {PREFIX}-*.dist-info/METADATA"))
         self.check_libraries(PREFIX, "lib")
