@@ -10,8 +10,12 @@ target_compile_options(tideline_flags INTERFACE -fPIC $<$<CXX_COMPILER_ID:GNU>:-
 target_compile_options(tideline_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
 # Without a time stamp, clang's precompiled header is the same in every build, so ccache can reuse what was compiled with it.
 target_compile_options(tideline_flags INTERFACE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
-# It would report a function that libstdc++ 12 deprecates and then uses in std::stable_sort.
+# It would report what Debian's libraries use of the deprecated parts of the standard.
 target_compile_options(tideline_flags INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
+# A libstdc++ that was configured for a glibc before 2.30, as conda-forge's is, converts every deadline to the wall clock. A wait
+# without a deadline then overflows and spins, and other waits follow the clock's steps.
+target_compile_definitions(tideline_flags INTERFACE _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1 _GLIBCXX_USE_PTHREAD_MUTEX_CLOCKLOCK=1
+                                                    _GLIBCXX_USE_PTHREAD_RWLOCK_CLOCKLOCK=1)
 # mold links the many test programs in a fraction of the time. Packages and embedders keep the system's linker.
 if(NOT TIDELINE_OPTIMISE STREQUAL "all")
   include(CheckLinkerFlag)
