@@ -104,8 +104,7 @@ void RequestQueue::advance(Millis now) {
     if (next == waiting_.end()) --next;
     Waiter& waiter = **next;
     waiting_.erase(next);
-    RouteForecast& forecast = forecast_;
-    waiter.is_late = !guarded("starting a request", [&] { waiter.slot.run_ = forecast.begin(now); });
+    waiter.is_late = !guarded("starting a request", [&, forecast = &forecast_] { waiter.slot.run_ = forecast->begin(now); });
     waiter.woken.notify_one();
   }
 }
