@@ -71,7 +71,7 @@ endfunction()
 
 # tideline_python_program(NAME SCRIPT [ARGUMENTS...] [LABEL e2e...] [QUICK | REST] [PROPERTIES...]): one run of a script.
 function(tideline_python_program name script)
-  cmake_parse_arguments(ARG "QUICK;REST;ONNXRUNTIME" "" "ARGUMENTS;LABEL;PROPERTIES" ${ARGN})
+  cmake_parse_arguments(ARG "QUICK;REST" "" "ARGUMENTS;LABEL;PROPERTIES" ${ARGN})
   if(NOT ARG_LABEL)
     set(ARG_LABEL e2e)
   endif()

@@ -10,7 +10,7 @@ tideline_test(agree_models LABEL agree
   SOURCES op_cuts_test.cpp model_counts_test.cpp compact_networks_test.cpp
   DEPENDS tideline_model tideline_api tideline_zoo onnx_proto "${ONNX_LIBRARY}" tideline_compress)
 
-tideline_python_test(current_onnx_test current_onnx_test.py LABEL agree ONNXRUNTIME)
+tideline_python_test(current_onnx_test current_onnx_test.py LABEL agree)
 
 # A model in pieces answers what the whole model answers.
 tideline_test(agree_split LABEL agree

@@ -137,10 +137,10 @@ TEST_P(Ocr, SegmentsAreValidOnnx) {
     EXPECT_EQ(checker_complaint(*onnx), "") << "blocks " << first << ".." << last;
     if (i % 5 == 0) std::ofstream(folder / fmt::format("{}-{}.onnx", first, last), std::ios::binary) << *onnx;
   }
-  const bool has_python = std::system("/usr/bin/python3 -c 'import onnx' 2>/dev/null") == 0;
+  const bool has_python = std::system("python3 -c 'import onnx' 2>/dev/null") == 0;
   int status = 0;
   if (has_python)
-    status = std::system(fmt::format("/usr/bin/python3 -c 'import glob, onnx, sys\n"
+    status = std::system(fmt::format("python3 -c 'import glob, onnx, sys\n"
                                      "for f in sorted(glob.glob(sys.argv[1] + \"/*.onnx\")):\n"
                                      "  onnx.checker.check_model(onnx.load(f))' {}",
                                      folder.string())

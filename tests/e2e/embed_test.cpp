@@ -95,7 +95,7 @@ TEST_F(EmbedTest, AnInstalledFolderRunsWhereItIsCopiedAndCanBeBuiltUpon) {
   // A plug-in is a shared library: nothing may be missing in it.
   std::filesystem::create_directory(path("plugin"));
   std::ofstream(path("plugin/CMakeLists.txt"))
-      << "cmake_minimum_required(VERSION 3.25)\nproject(plugin LANGUAGES CXX)\nfind_package(tideline 0.1 REQUIRED)\n"
+      << "cmake_minimum_required(VERSION 4.4)\nproject(plugin LANGUAGES CXX)\nfind_package(tideline 0.1 REQUIRED)\n"
          "add_library(plugin SHARED "
       << source_
       << "/examples/embed/embed.cpp)\n"
@@ -140,7 +140,7 @@ TEST_F(EmbedTest, AProjectFetchesTheSources) {
   if (!std::filesystem::exists(source_ + "/.git")) GTEST_SKIP() << "the sources are no git repository: nothing can be cloned";
   std::filesystem::create_directory(path("app"));
   std::ofstream(path("app/CMakeLists.txt"))
-      << "cmake_minimum_required(VERSION 3.25)\nproject(app LANGUAGES CXX)\ninclude(FetchContent)\n"
+      << "cmake_minimum_required(VERSION 4.4)\nproject(app LANGUAGES CXX)\ninclude(FetchContent)\n"
          "FetchContent_Declare(tideline GIT_REPOSITORY file://"
       << source_ << " GIT_TAG HEAD)\nFetchContent_MakeAvailable(tideline)\nadd_executable(app " << source_
       << "/examples/embed/embed.cpp)\ntarget_link_libraries(app PRIVATE tideline::tideline)\n";

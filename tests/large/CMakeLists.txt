@@ -1,2 +1,2 @@
 # Models that fit no single node.
-tideline_python_test(large_test large_test.py ONNXRUNTIME)
+tideline_python_test(large_test large_test.py)

@@ -1,3 +1,3 @@
 if(TIDELINE_TRAIN)
-  tideline_python_test(leakage_test leakage_test.py ONNXRUNTIME)
+  tideline_python_test(leakage_test leakage_test.py)
 endif()

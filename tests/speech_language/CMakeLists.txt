@@ -1,2 +1,2 @@
 # Speech and language models.
-tideline_python_test(speech_language_test small_test.py ONNXRUNTIME)
+tideline_python_test(speech_language_test small_test.py)

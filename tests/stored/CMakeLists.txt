@@ -5,7 +5,7 @@ tideline_test(stored_test SOURCES stored_test.cpp
                       tideline_schedule_queueing tideline_api tideline_streams tideline_train_job tideline_train_run
                       nlohmann_json::nlohmann_json)
 tideline_python_test(stored_exits_test exits_test.py LABEL compat TRAINING_CLASSES Checkpoint)
-tideline_python_test(stored_labels_test labels_test.py LABEL compat ONNXRUNTIME)
+tideline_python_test(stored_labels_test labels_test.py LABEL compat)
 tideline_python_test(stored_mqtt_spool_test mqtt_spool_sample_test.py LABEL compat PROPERTIES RESOURCE_LOCK stored_mqtt_spool)
 tideline_python_test(stored_site_trust_test site_trust_sample_test.py LABEL compat)
 tideline_python_test(stored_alarm_site_test alarm_site_sample_test.py LABEL compat)
