@@ -41,8 +41,8 @@ class RunAnswersTest : public CommandLine {
           "schema = json.load(open(sys.argv[1]))\n"
           "jsonschema.Draft202012Validator.check_schema(schema)\n"
           "for line in open(sys.argv[2]): jsonschema.Draft202012Validator(schema).validate(json.loads(line))\n");
-    const std::string command = "python3 " + path("check.py") + " " + source_ + "/docs/formats/event.schema.json " +
-                                path(file) + " >" + path("check.log") + " 2>&1";
+    const std::string command = "python3 " + path("check.py") + " " + source_ + "/docs/formats/event.schema.json " + path(file) +
+                                " >" + path("check.log") + " 2>&1";
     return std::system(command.c_str()) == 0 ? "" : slurp(path("check.log"));
   }
   std::string third_party_;

@@ -547,7 +547,8 @@ Status start_new_site(Context& context, const WatchArguments& arguments) {
   for (const watch::Source& source : site.sources)
     print_note(context, fmt::format("task {} reads {}", source.task, source.shown));
   const bool is_slower = site.fixed_rate_hz == 0 && site.pace.rate_hz < arguments.max_rate_hz;
-  const char* const limit = site.task.cluster.empty() ? ": this machine sustains no more" : ": the nodes and links sustain no more";
+  const char* const limit =
+      site.task.cluster.empty() ? ": this machine sustains no more" : ": the nodes and links sustain no more";
   print_note(context, pace_text(site.pace) + (is_slower ? limit : ""));
   if (is_slower && site.pace.is_elastic) site.pace.rate_hz = arguments.max_rate_hz;
   if (!lasting.empty()) {

@@ -480,7 +480,9 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   stream.every_frame = task.frames.every_frame;
   stream.frame_scale = frame_scale(setup_.loaded);
   // Either route may take a frame.
-  const auto takes_pixels = [&](const Plan& way) { return takes_scaled_pixels(setup_.loaded, way, seen, task.max_loss.has_value()); };
+  const auto takes_pixels = [&](const Plan& way) {
+    return takes_scaled_pixels(setup_.loaded, way, seen, task.max_loss.has_value());
+  };
   stream.takes_pixels =
       !stream.frame_scale.empty() && takes_pixels(untiled) && (stream.fallback_parts.empty() || takes_pixels(fallback->plan));
   stream.parts = std::move(parts.parts);

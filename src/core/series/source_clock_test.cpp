@@ -317,8 +317,8 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
   EXPECT_EQ(times_of_file({"2024-02-02,00:00-12:00", "2024-02-02,12:00-00:00"}, {}, "date,time").seconds,
             (Seconds{kWinter, kWinter + 43'200}));
   for (const char* name : {"Time (GMT/BST)", "Time (UTC+9.5)", "UTC at end", "Time (EST)", "time_pst", "Time [ET]",
-                           "Time (Europe/Prag)", "Time (Eastern)", "Time (UTC+25)", "Time (Zulu)", "Time (Central Time)", "Time (Berlin)",
-                           "Time (Alaska Standard Time)", "Time ET", "timestampEST", "time_europe_prague"}) {
+                           "Time (Europe/Prag)", "Time (Eastern)", "Time (UTC+25)", "Time (Zulu)", "Time (Central Time)",
+                           "Time (Berlin)", "Time (Alaska Standard Time)", "Time ET", "timestampEST", "time_europe_prague"}) {
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, name).problem, testing::HasSubstr("set `time_zone`")) << name;
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.time_zone = "local"}, name).seconds, Seconds{kWinter}) << name;
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {.time = "{1}"}, name).problem, testing::HasSubstr("unclear")) << name;
@@ -329,7 +329,8 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
 TEST_F(SourceTimes, AColumnOrAPatternMayStateTheZone) {
   EXPECT_EQ(times_of_file({"2024-02-01,23:00,UTC"}, {}, "date,time,Timezone").seconds, Seconds{kWinter});
   EXPECT_THAT(times_of_file({"2024-02-01 18:00,EST"}, {}, "datetime,tz_cd").problem, testing::HasSubstr("set `time_zone`"));
-  EXPECT_EQ(times_of_file({"2024-02-01 18:00,EST"}, {.time_zone = "America/New_York"}, "datetime,tz_cd").seconds, Seconds{kWinter});
+  EXPECT_EQ(times_of_file({"2024-02-01 18:00,EST"}, {.time_zone = "America/New_York"}, "datetime,tz_cd").seconds,
+            Seconds{kWinter});
   for (const auto& [cell, pattern] : {std::pair{"2024-02-01T23:00:00Z", "%Y-%m-%dT%H:%M:%SZ"},
                                       {"01.02.2024 23h00 UTC", "%d.%m.%Y %Hh%M UTC"},
                                       {"20240202 010000+02:00", "%Y%m%d %H%M%S+02:00"},

@@ -154,7 +154,8 @@ void add_time_of_day(const TimeColumn& time, const std::vector<FreeColumn>& colu
       pieces.push_back(piece_of(" ", *next));
 }
 
-// What a column of zones states, as zone_in_name() would. An offset or an abbreviation may change in later rows, so it is unclear.
+// What a column of zones states, as zone_in_name() would. An offset or an abbreviation may change in later rows, so it is
+// unclear.
 std::string zone_of_column(const std::vector<FreeColumn>& columns) {
   const auto found = std::ranges::find_if(columns, [](const FreeColumn& column) {
     const std::string name = lower_case(column.name);

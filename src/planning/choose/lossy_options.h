@@ -58,8 +58,8 @@ struct LossyOptions {
 // Replaces the lossy codecs of a profile and its variants, which know one sample only, by the options within the budget.
 void use_lossy_options(const LossyOptions& lossy, Profile& profile);
 
-// Under a budget, a camera's frames that no option encodes cross a link as pixels (runtime/pipeline/scaled_input.h). This gives the
-// input of a profile and its variants that size. REQUIRES: the model takes an image.
+// Under a budget, a camera's frames that no option encodes cross a link as pixels (runtime/pipeline/scaled_input.h). This gives
+// the input of a profile and its variants that size. REQUIRES: the model takes an image.
 void count_input_as_pixels(Profile& profile);
 
 inline std::string variant_file(const std::string& folder, const LossyOption& option) {
