@@ -23,6 +23,8 @@ add_library(tideline_embed INTERFACE)
 add_library(tideline::tideline ALIAS tideline_embed)
 target_include_directories(tideline_embed INTERFACE "${tideline_public_include}")
 target_compile_features(tideline_embed INTERFACE cxx_std_20)
+# As in flags.cmake: the linker may take a program's own copy of an inline wait for the library's.
+target_compile_definitions(tideline_embed INTERFACE _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
 target_link_libraries(tideline_embed INTERFACE $<LINK_ONLY:tideline_api>)
 
 if(NOT PROJECT_IS_TOP_LEVEL OR TIDELINE_FUZZ)

@@ -11,6 +11,7 @@ if(NOT TARGET tideline::tideline)
     IMPORTED_LOCATION "${tideline_prefix}/lib/libtideline.a"
     IMPORTED_LINK_INTERFACE_LANGUAGES CXX
     INTERFACE_COMPILE_FEATURES cxx_std_20
+    INTERFACE_COMPILE_DEFINITIONS _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1
     INTERFACE_INCLUDE_DIRECTORIES "${tideline_prefix}/include"
     INTERFACE_LINK_OPTIONS "-Wl,--disable-new-dtags"
     INTERFACE_LINK_LIBRARIES "${tideline_needs};Threads::Threads;${CMAKE_DL_LIBS}")
