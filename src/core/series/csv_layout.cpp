@@ -17,6 +17,7 @@
 #include "core/series/cell_units.h"
 #include "core/series/cells.h"
 #include "core/series/time_cells.h"
+#include "core/series/time_zones.h"
 
 namespace tideline::series {
 namespace {
@@ -334,9 +335,7 @@ Result<CsvLayout> find_plain_layout(Rows rows, const ReadingFormat& format) {
   return std::move(*layout);
 }
 
-}  // namespace
-
-Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
+Result<CsvLayout> find_layout_with_units(Rows rows, const ReadingFormat& format) {
   Result<CsvLayout> plain = find_plain_layout(rows, format);
   // Spaces also split "3 V".
   const bool is_found = plain && plain->delimiter != ' ';
@@ -349,6 +348,29 @@ Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
   // With their units the cells are no numbers, which hides the actual mistake.
   if (!plain && !with_units) return with_units;
   return with_units && with_units->has_header ? with_units : plain;
+}
+
+// As a cell, or as in "Time zone: UTC".
+std::string zone_in_titles(Rows titles, const CsvLayout& layout) {
+  Cells cells;
+  for (const std::string_view row : titles) {
+    (void)split_cells(row, layout.delimiter, cells);
+    if (cells == layout.columns) continue;
+    for (const std::string_view cell : cells) {
+      const std::size_t colon = cell.rfind(": ");
+      if (const auto zone = zone_in_cell(cell.substr(colon == cell.npos ? 0 : colon + 2)); !zone.empty())
+        return std::string(zone);
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<CsvLayout> find_layout(Rows rows, const ReadingFormat& format) {
+  TIDELINE_TRY(CsvLayout layout, find_layout_with_units(rows, format));
+  layout.title_zone = zone_in_titles(rows.first(std::min(layout.first_row, rows.size())), layout);
+  return layout;
 }
 
 std::optional<CsvLayout> find_header_with_any(Rows rows, const std::vector<std::string>& names) {

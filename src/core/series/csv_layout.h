@@ -27,6 +27,7 @@ struct CsvLayout {
   std::vector<std::size_t> labels;
   std::optional<std::size_t> sensor;
   TimePlaces times;
+  std::string title_zone;  // the first that a row in front of the data mentions
 
   bool is_time(std::size_t column) const;
   bool is_unused(std::size_t column) const;

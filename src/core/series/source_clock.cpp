@@ -136,13 +136,19 @@ struct SourceClock::State {
     return form ? parse_time_cell(date_of_digits(time.text, *form).value_or(""), format.dates) : std::nullopt;
   }
 
+  Status check_other_zones(const TimeCell& cell, const Reading& reading, double utc_ms) {
+    if (cell.kind != TimeCell::Kind::kLocal || !cell.zone.empty() || !reading.written->zone.empty() || !reading.unused) return {};
+    for (const UnusedCell& other : *reading.unused) TIDELINE_CHECK_OK(zones.check_local(other.text, utc_ms));
+    return {};
+  }
+
   // Whether the cell has one meaning, whatever the other readings are.
-  bool is_clear(const TimeCell& cell, const WrittenTime& time, const DateOrders& orders) {
+  bool is_clear(const TimeCell& cell, const Reading& reading, const DateOrders& orders) {
     if (cell.kind == TimeCell::Kind::kTimeOfDay) return true;
     const Result<double> ms = orders.choose(cell, {});
     if (!ms) return false;
-    const auto moments = zones.moments_of(cell, *ms, time.zone);
-    return moments && *moments && !(*moments)->is_repeated();
+    const auto moments = zones.moments_of(cell, *ms, reading.written->zone);
+    return moments && *moments && !(*moments)->is_repeated() && check_other_zones(cell, reading, (*moments)->first_ms);
   }
 
   // `survey`: of the reading's text, or null.
@@ -192,6 +198,7 @@ struct SourceClock::State {
     TIDELINE_TRY(const double ms, orders.choose(cell, text));
     TIDELINE_TRY(const std::optional<Moments> moments, zones.moments_of(cell, ms, reading.written->zone));
     if (!moments) return reject(survey != nullptr, fmt::format("'{}' {}", printable(text), why_no_moment(cell)));
+    if (!moments->is_repeated()) TIDELINE_CHECK_OK(check_other_zones(cell, reading, moments->first_ms));
     RepeatedHour pass = RepeatedHour::kFirst;
     if (moments->is_repeated()) pass = sensor.pass_of(*moments, survey == nullptr ? arrival.wall_ms : std::nullopt);
     if (pass == RepeatedHour::kUnknown) pass = format.repeated_hour;
@@ -230,7 +237,7 @@ Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const R
   const TakeReading add_to_survey = [&](const Reading& reading) {
     const std::optional<TimeCell> cell = reading.written ? state.cell_of(*reading.written) : std::nullopt;
     if (reading.written) survey.add(reading, cell);
-    is_clear = is_clear && (!cell || state.is_clear(*cell, *reading.written, survey.orders()));
+    is_clear = is_clear && (!cell || state.is_clear(*cell, reading, survey.orders()));
     return true;
   };
   Reading current;

@@ -316,9 +316,10 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
             (Seconds{kWinter, kWinter + 60}));
   EXPECT_EQ(times_of_file({"2024-02-02,00:00-12:00", "2024-02-02,12:00-00:00"}, {}, "date,time").seconds,
             (Seconds{kWinter, kWinter + 43'200}));
-  for (const char* name : {"Time (GMT/BST)", "Time (UTC+9.5)", "UTC at end", "Time (EST)", "time_pst", "Time [ET]",
-                           "Time (Europe/Prag)", "Time (Eastern)", "Time (UTC+25)", "Time (Zulu)", "Time (Central Time)",
-                           "Time (Berlin)", "Time (Alaska Standard Time)", "Time ET", "timestampEST", "time_europe_prague"}) {
+  for (const char* name :
+       {"Time (GMT/BST)", "Time (UTC+9.5)", "UTC at end", "Time (EST)", "time_pst", "Time [ET]", "Time (Europe/Prag)",
+        "Time (Eastern)", "Time (UTC+25)", "Time (Zulu)", "Time (Central Time)", "Time (Berlin)", "Time (Alaska Standard Time)",
+        "Time ET", "Time (UTC+01:00) Berlin", "timestampEST", "time_europe_prague"}) {
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, name).problem, testing::HasSubstr("set `time_zone`")) << name;
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.time_zone = "local"}, name).seconds, Seconds{kWinter}) << name;
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {.time = "{1}"}, name).problem, testing::HasSubstr("unclear")) << name;
@@ -326,11 +327,25 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
   EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.time_zone = "+01:00"}, "time_utc").seconds, Seconds{kWinter});
 }
 
-TEST_F(SourceTimes, AColumnOrAPatternMayStateTheZone) {
-  EXPECT_EQ(times_of_file({"2024-02-01,23:00,UTC"}, {}, "date,time,Timezone").seconds, Seconds{kWinter});
-  EXPECT_THAT(times_of_file({"2024-02-01 18:00,EST"}, {}, "datetime,tz_cd").problem, testing::HasSubstr("set `time_zone`"));
-  EXPECT_EQ(times_of_file({"2024-02-01 18:00,EST"}, {.time_zone = "America/New_York"}, "datetime,tz_cd").seconds,
-            Seconds{kWinter});
+TEST_F(SourceTimes, AZoneElsewhereInTheDataMustBeTheMachines) {
+  const auto read = [&](const std::string& zone, bool is_title, const ReadingFormat& format) {
+    return is_title ? times_of_file({"2024-02-02 00:00"}, format, "Time zone: " + zone + "\ntime")
+                    : times_of_file({"2024-02-02 00:00," + zone}, format, "time,place");
+  };
+  for (const bool is_title : {false, true}) {
+    for (const char* zone : {"UTC", "GMT+2", "-05:00", "EST", "America/New_York (-05:00)"}) {
+      EXPECT_THAT(read(zone, is_title, {}).problem, testing::HasSubstr("set `time_zone`")) << zone;
+      EXPECT_THAT(read(zone, is_title, {.time = "{time}"}).problem, testing::HasSubstr("set `time_zone`")) << zone;
+      EXPECT_EQ(read(zone, is_title, {.time_zone = "UTC"}).seconds, Seconds{kWinter + 3600}) << zone;
+    }
+    for (const char* other : {"+01:00", "CET", "Europe/Berlin", "WET", "In/Out", "Local", "Europe/Hall"})
+      EXPECT_EQ(read(other, is_title, {}).seconds, Seconds{kWinter}) << other;
+  }
+  EXPECT_EQ(times_of_file({"2024-02-01T23:00Z,EST"}, {}, "time,tz").seconds, Seconds{kWinter});
+  EXPECT_EQ(times_of_file({"1706828400"}, {}, "time_stamp").seconds, Seconds{kWinter});
+}
+
+TEST_F(SourceTimes, APatternMayEndWithAZone) {
   for (const auto& [cell, pattern] : {std::pair{"2024-02-01T23:00:00Z", "%Y-%m-%dT%H:%M:%SZ"},
                                       {"01.02.2024 23h00 UTC", "%d.%m.%Y %Hh%M UTC"},
                                       {"20240202 010000+02:00", "%Y%m%d %H%M%S+02:00"},

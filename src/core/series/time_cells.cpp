@@ -18,9 +18,9 @@
 namespace tideline::series {
 namespace {
 
-constexpr std::array<std::string_view, 11> kTimeNames{"@timestamp", "time",         "timestamp",   "ts",
-                                                      "datetime",   "date time",    "date",        "date/time",
-                                                      "last seen",  "last changed", "last updated"};
+constexpr std::array<std::string_view, 12> kTimeNames{"@timestamp", "time",      "timestamp",    "time stamp",
+                                                      "ts",         "datetime",  "date time",    "date",
+                                                      "date/time",  "last seen", "last changed", "last updated"};
 constexpr std::array<std::string_view, 5> kTimeNameUnits{" s", " ms", " us", " ns", " utc"};
 constexpr std::array<std::pair<std::string_view, double>, 6> kUnitWords{
     {{"s", 1e3}, {"ms", 1}, {"millis", 1}, {"us", 1e-3}, {"micros", 1e-3}, {"ns", 1e-6}}};

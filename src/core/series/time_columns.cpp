@@ -154,19 +154,6 @@ void add_time_of_day(const TimeColumn& time, const std::vector<FreeColumn>& colu
       pieces.push_back(piece_of(" ", *next));
 }
 
-// What a column of zones states, as zone_in_name() would. An offset or an abbreviation may change in later rows, so it is
-// unclear.
-std::string zone_of_column(const std::vector<FreeColumn>& columns) {
-  const auto found = std::ranges::find_if(columns, [](const FreeColumn& column) {
-    const std::string name = lower_case(column.name);
-    return !column.cells.empty() && (name == "time zone" || is_among(name, " timezone time_zone tz tz_cd utc_offset "));
-  });
-  if (found == columns.end()) return {};
-  const std::string& first = found->cells.front();
-  const bool is_lasting = first == "UTC" || first.find('/') != std::string::npos;
-  return is_lasting && std::ranges::count(found->cells, first) == std::ssize(found->cells) ? first : found->name;
-}
-
 struct RankedPlace {
   TimePlace place;
   TimeColumn time;  // of the joined columns together
@@ -204,7 +191,6 @@ TimePlaces find_times(const std::vector<FreeColumn>& columns, std::optional<std:
   for (const TimeColumn& own : all) {
     if (stated && own.column->position != stated) continue;
     RankedPlace ranked = complete(own, all, columns, format);
-    if (ranked.place.common.zone.empty()) ranked.place.common.zone = zone_of_column(columns);
     if (stated) return {std::move(ranked.place), {}};
     ranked.place.common.is_usual = ranked.time.is_named && ranked.time.holds == Holds::kFullTime;
     const auto is_same = [&](const RankedPlace& other) { return other.place.common.name == ranked.place.common.name; };

@@ -96,7 +96,7 @@ std::string zone_in_name(std::string_view name) {
     const bool is_bracketed = at > 0 && (text[at - 1] == '(' || text[at - 1] == '[');
     if ((text[end] == '/' && is_in(kOtherZoneAreas)) || ((text[end] == '/' || text[end] == '_') && is_in(kZoneAreas)))
       return rest.substr(0, rest.find(' '));
-    if (at > 0 && (is_bracketed || (word.empty() && rest.find(':') != std::string::npos)) && offset_minutes(rest)) return rest;
+    if (at > 0 && word.size() <= 1 && (is_bracketed || rest.find(':') != std::string::npos) && offset_minutes(rest)) return rest;
     if (is_bracketed && ((rest.size() == word.size() && is_zone_name(rest)) || is_zone_description(rest))) return rest;
     if (at > 0 && rest.size() == word.size() && kShortZoneWords.find(" " + rest + " ") != std::string_view::npos) return rest;
     // In front of other words, "Ist" and "est" mean something else.
@@ -116,6 +116,23 @@ std::string zone_in_name(std::string_view name) {
   return {};
 }
 
+std::string_view zone_in_cell(std::string_view cell) {
+  const std::string_view zone = cell.substr(0, cell.find(" ("));
+  if (zone.size() < 3 || zone.size() > kTimeBytesMax) return {};
+  const auto is_in = [](std::string_view words, std::string_view word) {
+    return words.find(" " + lower_case(word) + " ") != words.npos;
+  };
+  if (const std::size_t slash = zone.find('/'); slash != zone.npos)
+    return is_zone_path(zone) && (is_in(kZoneAreas, zone.substr(0, slash)) || is_in(kOtherZoneAreas, zone.substr(0, slash)))
+               ? zone
+               : "";
+  const bool is_offset_text = zone.starts_with("UTC") || zone.starts_with("GMT") || (zone.size() == 6 && zone[3] == ':');
+  // WET is rather the state of a leak sensor.
+  return (is_offset_text ? offset_minutes(zone).has_value() : is_zone_name(zone) && zone != "WET" && is_in(kZoneWords, zone))
+             ? zone
+             : "";
+}
+
 const char* why_no_moment(const TimeCell& cell) {
   if (cell.kind == TimeCell::Kind::kUtc) return "has an impossible offset: if it is an interval, put spaces around the dash";
   if (!cell.zone.empty())
@@ -127,6 +144,18 @@ const std::optional<cctz::time_zone>& TimeZones::find(const std::string& name) {
   if (const auto known = found_.find(name); known != found_.end()) return known->second;
   if (found_.size() == kFoundZonesMax) found_.clear();
   return found_[name] = load_zone(name);
+}
+
+Status TimeZones::check_local(std::string_view cell, double utc_ms) {
+  const std::string name(stated_.empty() ? zone_in_cell(cell) : "");
+  if (name.empty() || name == ::tzname[0] || name == ::tzname[1]) return {};
+  const bool is_abbreviation = name.find('/') == std::string::npos && !offset_minutes(name);
+  if (!is_abbreviation && (!find(name) || offset_at(find(name), utc_ms).first == offset_at(std::nullopt, utc_ms).first))
+    return {};
+  return Error{ErrorCode::kInvalidArgument,
+               fmt::format("the zone of the times is unclear, because the data mention '{}', which is not this machine's: set "
+                           "`time_zone` to a name such as Europe/Prague, an offset such as +01:00, or local",
+                           printable(name))};
 }
 
 Result<std::optional<Moments>> TimeZones::moments_of(const TimeCell& cell, double ms, const std::string& of_name) {
@@ -143,7 +172,7 @@ Result<std::optional<Moments>> TimeZones::moments_of(const TimeCell& cell, doubl
   if (lower_case(of_name) == lower_case(::tzname[0]) || lower_case(of_name) == lower_case(::tzname[1]))
     return moments_in(std::nullopt, ms, !cell.has_time_of_day, "");
   return Error{ErrorCode::kInvalidArgument,
-               fmt::format("the zone '{}' of the time's column is unclear: set `time_zone` to a name such as Europe/Prague, an "
+               fmt::format("the zone '{}' in the time's name is unclear: set `time_zone` to a name such as Europe/Prague, an "
                            "offset such as +01:00, or local",
                            printable(of_name))};
 }

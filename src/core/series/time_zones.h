@@ -17,6 +17,8 @@ namespace tideline::series {
 bool is_time_zone(const std::string& text);
 // The zone that a name such as "time_utc" or "Time (CET)" states, which may be unclear; empty if it states none.
 std::string zone_in_name(std::string_view name);
+// The zone that a cell consists of, such as "UTC", "+02:00", "EDT" or "Europe/Berlin (+02:00)"; empty for any other.
+std::string_view zone_in_cell(std::string_view cell);
 
 // The moments that a date stands for. They differ in the hour that the end of summer time repeats.
 struct Moments {
@@ -35,6 +37,9 @@ class TimeZones {
   // `ms`: one of the cell's. Its zone is the cell's own, or the stated one, or `of_name`, or local time. Nothing: that zone has
   // no such time, or not the cell's abbreviation. kInvalidArgument if `of_name` is unclear.
   Result<std::optional<Moments>> moments_of(const TimeCell& cell, double ms, const std::string& of_name);
+  // For a time that was read as local time, and another cell of its data. A zone there may be that of the times, or only the
+  // sensor's, so it is never used: kInvalidArgument if it differs from local time, and none is stated.
+  Status check_local(std::string_view cell, double utc_ms);
 
  private:
   const std::optional<cctz::time_zone>& find(const std::string& name);
