@@ -371,7 +371,8 @@ class EntryPoints(Site):
         (entry / "1").mkdir(parents=True)
         (entry / "1/model.onnx").write_bytes((self.folder / "net.onnx").read_bytes())
         (entry / "model.yaml").write_text((self.folder / "model.yaml").read_text())
-        self.new_command(f"serve --models repository --cluster measured.yaml --listen {address('serve')}").start()
+        self.new_command(f"serve --models repository --cluster measured.yaml --listen {address('serve')}",
+                         ready="serving at").start()
         image = base64.b64encode((self.folder / "b/2.png").read_bytes()).decode()
         body = json.dumps({"inputs": [{"name": "x", "datatype": "BYTES", "shape": [1], "data": [image]}]}).encode()
 

@@ -597,12 +597,12 @@ class DetectorBudget(BudgetSite):
                 self.assertNotIn("reloaded", self.log())
             self.assertTrue(all(event["answer"]["boxes"] for event in self.events() if "variant" not in event))
 
-    def test_checks_see_weak_boxes_and_events_do_not(self):
+    def test_a_wavering_box_costs_no_agreement_and_events_have_no_weak_boxes(self):
         self.start_site()
         self.write_fleet(profiles=PROFILES)
         with self.fleet():
             self.wait_for_line("tasks run")
-            checked = wait_for(self.log, lambda: [each for each in self.door()["agreement"] if "h264" in each["variant"] and each["strict"] < 1])
+            checked = wait_for(self.log, lambda: [each for each in self.door()["agreement"] if "h264" in each["variant"]])
             self.assertEqual(checked[0]["overall"], 1)
             # The first check may come after a few lossy events, none of which has the second box.
             wait_for(self.log, lambda: {len(event["answer"]["boxes"]) for event in self.events() if "variant" in event} >= {1, 2})

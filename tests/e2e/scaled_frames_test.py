@@ -15,7 +15,7 @@ import urllib.request
 
 import numpy
 import onnx
-from harness import Case, own_loopback_address, write_json
+from harness import Case, frozen_costs, own_loopback_address, write_json
 from onnx import TensorProto, helper, numpy_helper
 from PIL import Image
 
@@ -122,15 +122,23 @@ class ScaledFrames(Case):
         # All frames are equal, and their codec cannot be forwarded.
         subprocess.run("ffmpeg -nostdin -v error -loop 1 -r 5 -i scene.jpg -frames:v 5 -pix_fmt yuv420p -c:v ffv1 second.mkv && "
                        "ffmpeg -nostdin -v error -stream_loop 300 -i second.mkv -c copy door.mkv", shell=True, check=True, cwd=self.folder)
-        task = {"model": "m", "source": "gateway", "rate": "5/s", "deadline": "20s", "frames": "door.mkv"}
+        # Without boxes there is no option until a fit, and a slow gateway leaves the model to the server.
+        write_json(self.folder / "values.yaml", {"version": 1, "input": {"size": [SIDE, SIDE], "resize": "letterbox"}})
+        site = json.loads((self.folder / "site.yaml").read_text())
+        site["nodes"][0]["slowdown"] = 100
+        write_json(self.folder / "site.yaml", site)
+        task = {"model": "m", "source": "gateway", "rate": "2/s", "deadline": "20s", "frames": "door.mkv"}
         write_json(self.folder / "fleet.yaml", {
             "version": 1, "cluster": "site.yaml", "events": [{"file": "events.jsonl"}],
-            "models": [{"name": "m", "file": "m.onnx", "config": "letterbox.yaml"}],
-            "tasks": [task | {"name": "local", "node": "gateway"}, task | {"name": "jpeg", "allowed_cuts": [0]},
-                      task | {"name": "budget", "allowed_cuts": [0], "max_loss": "3%", "following": "off"}]})
+            "models": [{"name": "m", "file": "m.onnx", "config": "values.yaml"}],
+            "tasks": [task | {"name": "local", "node": "gateway"}, task | {"name": "jpeg", "node": "server"},
+                      task | {"name": "budget", "max_loss": "3%"}]})
+        self.enterContext(frozen_costs())
         self.new_command("fleet up fleet.yaml --page off --profile-time 0.1").start()
-        self.wait_for("too few events", lambda: all(len(self.events(name)) > 5 for name in ("local", "jpeg", "budget")))
-        local, jpeg, budget = (self.events(name)[-1]["answer"]["boxes"] for name in ("local", "jpeg", "budget"))
+        self.wait_for("too few events", lambda: all(len(self.events(name)) > 3 for name in ("local", "jpeg", "budget")))
+        (route,) = self.tideline("fleet status fleet.yaml -o json").json()["tasks"][2]["routes"]
+        self.assertEqual((route["server"], route["blocks"], route["codec"]), ("server", 0, "raw"))
+        local, jpeg, budget = (self.events(name)[-1]["answer"]["outputs"] for name in ("local", "jpeg", "budget"))
         self.assertEqual(budget, local)
         self.assertNotEqual(jpeg, local)
 

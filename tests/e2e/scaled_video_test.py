@@ -89,7 +89,8 @@ class ScaledVideo(Case):
         self.assertIn("--max-loss", done.stderr)
         options = self.json_of(f"{PLAN} --input clip.mp4 --bandwidth 1Gbit/s --slowdown 100000 -o json")["options"]
         self.assertEqual(options[0]["option"], "everything on server")
-        self.assertEqual({option["agreement"] for option in options}, {1})
+        self.assertIsNone(options[0]["agreement"], "its frames become JPEG files")
+        self.assertEqual({option["agreement"] for option in options[1:]}, {1})
 
     def test_a_black_start_does_not_set_the_size_of_frames(self) -> None:
         (self.folder / "faded").mkdir()

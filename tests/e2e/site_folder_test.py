@@ -89,8 +89,10 @@ class Sites(Commands):
         coordinator = self.enterContext(socket.create_server(str(self.folder / "home/fleet.yaml.sock"), family=socket.AF_UNIX))
         coordinator.settimeout(TIMEOUT_S)
         doctor = self.start(BINARY, "doctor", "home", "--no-links", "-o", "json")
-        with coordinator.accept()[0] as request:
-            request.recv(4096)
+        # A migration first looks whether the site is running, and sends nothing.
+        while not (request := self.enterContext(coordinator.accept()[0])).recv(4096):
+            pass
+        with request:
             request.sendall(json.dumps({"ok": True, "protocol": 2, "result": {"tasks": tasks}}).encode() + b"\n")
         findings = json.loads(doctor.communicate(timeout=TIMEOUT_S)[0])["findings"]
         self.assertEqual([finding["message"] for finding in findings if finding["check"] == "task"],
@@ -134,7 +136,7 @@ class Sites(Commands):
         settings = (self.folder / "home/tideline-site.yaml").read_text()
         self.refused("at least 1 MB", "watch", "--site", "home", "--history-bytes", "3", *QUICK)
         proxied = ("watch", "--site", "home", "--dashboard-url", "https://site.example.org", "--dashboard-edit")
-        self.assertEqual((self.folder / "home/tideline-site.yaml").read_text(), settings)
+        self.assertEqual((self.folder / "home/tideline-site.yaml").read_text().replace("stated_encodings: true\n", ""), settings)
 
         (self.folder / "home/logins").write_text("admin:" + self.finish(self.start("openssl", "passwd", "-6", "test")))
         login = {"Authorization": "Basic " + base64.b64encode(b"admin:test").decode()}

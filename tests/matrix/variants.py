@@ -216,15 +216,10 @@ class Variants(Case):
         (entry / "1/model.onnx").write_bytes((self.folder / "models/full.onnx").read_bytes())
         write_json(entry / "model.yaml", CONFIG | {"variants": [VARIANTS[0] | {"model": "../../models/half.onnx"}]})
         self.new_command(f"serve --models repository --cluster site.yaml --listen {HOST}:{PORTS['serve']} "
-                         "--switch-interval 0.5s --min-accuracy 0.9 --deadline 1s").start()
+                         "--switch-interval 0.5s --min-accuracy 0.9 --deadline 1s", ready="serving at").start()
         image = base64.b64encode((self.folder / "frame.jpg").read_bytes()).decode()
         body = json.dumps({"inputs": [{"name": "x", "datatype": "BYTES", "shape": [1], "data": [image]}]}).encode()
         client = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-        def is_ready() -> bool:
-            with contextlib.suppress(urllib.error.URLError), client.open(f"http://{HOST}:{PORTS['serve']}/v2/models/net/ready"):
-                return True
-            return False
 
         def runs(variant: str | None) -> bool:
             with client.open(f"http://{HOST}:{PORTS['serve']}/v2/models/net/infer", body, TIMEOUT_S) as response:
@@ -233,7 +228,6 @@ class Variants(Case):
             self.assertEqual(reply["outputs"][1]["data"], [CLASSES[named]])
             return bool(named == variant)
 
-        self.wait_for("the model is not ready", is_ready)
         self.assertTrue(runs(None))
         self.server.stop(signal.SIGKILL)
         self.wait_for("no fall-back", lambda: runs("half"))
