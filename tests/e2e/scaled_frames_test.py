@@ -137,7 +137,7 @@ class ScaledFrames(Case):
         self.new_command("fleet up fleet.yaml --page off --profile-time 0.1").start()
         self.wait_for("too few events", lambda: all(len(self.events(name)) > 3 for name in ("local", "jpeg", "budget")))
         (route,) = self.tideline("fleet status fleet.yaml -o json").json()["tasks"][2]["routes"]
-        self.assertEqual((route["server"], route["blocks"], route["codec"]), ("server", 0, "raw"))
+        self.assertEqual((route["server"], route["cut"], route["codec"]), ("server", "the input", "raw"))
         local, jpeg, budget = (self.events(name)[-1]["answer"]["outputs"] for name in ("local", "jpeg", "budget"))
         self.assertEqual(budget, local)
         self.assertNotEqual(jpeg, local)

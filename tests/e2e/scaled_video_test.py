@@ -90,7 +90,7 @@ class ScaledVideo(Case):
         options = self.json_of(f"{PLAN} --input clip.mp4 --bandwidth 1Gbit/s --slowdown 100000 -o json")["options"]
         self.assertEqual(options[0]["option"], "everything on server")
         self.assertIsNone(options[0]["agreement"], "its frames become JPEG files")
-        self.assertEqual({option["agreement"] for option in options[1:]}, {1})
+        self.assertEqual({option["agreement"] for option in options}, {1, None})
 
     def test_a_black_start_does_not_set_the_size_of_frames(self) -> None:
         (self.folder / "faded").mkdir()

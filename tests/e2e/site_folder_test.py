@@ -89,9 +89,9 @@ class Sites(Commands):
         coordinator = self.enterContext(socket.create_server(str(self.folder / "home/fleet.yaml.sock"), family=socket.AF_UNIX))
         coordinator.settimeout(TIMEOUT_S)
         doctor = self.start(BINARY, "doctor", "home", "--no-links", "-o", "json")
-        # A migration first looks whether the site is running, and sends nothing.
-        while not (request := self.enterContext(coordinator.accept()[0])).recv(4096):
-            pass
+        # A migration first looks whether the site is running, with an empty request.
+        while (request := coordinator.accept()[0]).recv(4096).strip() == b"{}":
+            request.close()
         with request:
             request.sendall(json.dumps({"ok": True, "protocol": 2, "result": {"tasks": tasks}}).encode() + b"\n")
         findings = json.loads(doctor.communicate(timeout=TIMEOUT_S)[0])["findings"]
