@@ -104,7 +104,7 @@ Status PageEditor::rewrite_fleet_file(const Rewrite& rewrite, const std::vector<
 Status PageEditor::commit(const Stage& stage, const std::vector<std::string>& tasks) {
   TIDELINE_TRY(const auto edit, site::FolderEdit::begin(std::filesystem::path(site::edited_file(file_)).parent_path(), stopped_));
   TIDELINE_CHECK_OK(stage(*edit));
-  const Status applied = ask({.command = fleet::ControlCommand::kReload, .file = file_, .stage = edit->stage(), .tasks = tasks});
+  Status applied = ask({.command = fleet::ControlCommand::kReload, .file = file_, .stage = edit->stage(), .tasks = tasks});
   if (applied || stopped_.cancelled()) return applied;
   return Error{ErrorCode::kInvalidArgument,
                applied.error().message + (edit->withdraw() ? "" : "; the change is saved, but not in effect")};

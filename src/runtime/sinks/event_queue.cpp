@@ -265,7 +265,7 @@ Status EventQueue::write(bool is_last) {
     bytes += entry->event.line.size();
   }
   // The reserve is for deletions and for the last events.
-  const Status has_room = is_last || added.empty() ? Status() : check_disk_room(spool_path_, bytes);
+  Status has_room = is_last || added.empty() ? Status() : check_disk_room(spool_path_, bytes);
   if (!has_room) events.clear();
   const Result<std::int64_t> first_row = [&]() -> Result<std::int64_t> {
     if (!has_room && removed.empty()) return has_room.error();
