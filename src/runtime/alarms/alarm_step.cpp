@@ -346,6 +346,17 @@ std::vector<std::shared_ptr<AlarmStep::Task>> AlarmStep::running_tasks(SteadyTim
   return running;
 }
 
+std::size_t AlarmStep::standing_count() {
+  std::size_t count = 0;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [name, task] : tasks_) {
+    if (running_ && !running_->contains(name)) continue;
+    const std::lock_guard own(task->mutex);
+    for (const auto& [key, source] : task->sources) count += source.latch.alarms().size() + source.unchecked.size();
+  }
+  return count;
+}
+
 void AlarmStep::tick(SteadyTime now) {
   for (const std::shared_ptr<Task>& task : running_tasks(now)) {
     const std::lock_guard lock(task->mutex);

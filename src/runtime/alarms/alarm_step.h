@@ -59,6 +59,9 @@ class AlarmStep {
   bool forget(const std::string& task, const std::optional<std::string>& sensor,
               SteadyTime now = std::chrono::steady_clock::now());
 
+  // Of the tasks that can still have results.
+  std::size_t standing_count();
+
   // Finds silent sources, repeats standing alarms for filters whose cooldown or quiet hours may have ended, and saves.
   void tick(SteadyTime now = std::chrono::steady_clock::now());
 

@@ -124,6 +124,14 @@ void EventPublisher::publish(const EventSource& from, const InferRequest& reques
   if (is_watched) watcher_->see(std::move(event));
 }
 
+bool EventPublisher::publish_to_all(const answers::Event& event) {
+  const std::shared_lock reading(outlet_mutex_);
+  if (outlet_) outlet_->publish_to_all(event);
+  return outlet_ != nullptr;
+}
+
+std::size_t EventPublisher::standing_alarms() const { return alarms_ ? alarms_->standing_count() : 0; }
+
 void EventPublisher::route(const answers::Event& event, const std::vector<answers::AnswerSink>& own, const EventSource* from) {
   const std::shared_lock reading(outlet_mutex_);
   if (outlet_) {

@@ -110,6 +110,11 @@ class EventPublisher {
   void publish(const EventSource& from, const InferRequest& request, const InferResponse& response, Millis latency,
                const std::string& stored_id = {});
 
+  // See Outlet::publish_to_all(). False while the sinks are opened again: try later.
+  bool publish_to_all(const answers::Event& event);
+  // Of all sensors and cameras.
+  std::size_t standing_alarms() const;
+
   // One entry for each sink, then one for each orphan spool.
   std::vector<answers::SinkStatus> sink_statuses() const;
   // A sequence number that covers every publish() that has returned.

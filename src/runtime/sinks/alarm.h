@@ -15,7 +15,8 @@ namespace tideline::answers {
 
 struct Alarm {
   // kSilent and kDeadField mean that the source is not checked. kDisk belongs to no source, and goes only to notifications.
-  enum class Kind : std::uint8_t { kValue, kSilent, kDeadField, kDisk };
+  // A server raises kSilent and kRollout for the sites that have joined it.
+  enum class Kind : std::uint8_t { kValue, kSilent, kDeadField, kDisk, kRollout };
   Kind kind = Kind::kValue;
   std::string value = {};  // of kValue: its name in model.yaml
   std::string field = {};  // of the readings; empty: unknown
@@ -24,7 +25,7 @@ struct Alarm {
   std::optional<AlertReason> reason = {};  // at its start, if the model gives one
   std::optional<double> score = {};        // of its own field in the latest result, if the model shows that
 };
-inline constexpr std::array<std::string_view, 4> kAlarmKindNames{"value", "silent", "dead_field", "disk"};
+inline constexpr std::array<std::string_view, 5> kAlarmKindNames{"value", "silent", "dead_field", "disk", "rollout"};
 
 // What one sink is told of an alarm.
 struct AlarmReport {

@@ -100,4 +100,10 @@ std::string event_json(const Event& event) {
   return write_json(json);
 }
 
+void add_site(std::string& line, std::string_view site) {
+  // Quotes within the id before it are escaped.
+  if (const std::size_t at = line.find(R"(,"task":)"); at != std::string::npos && !site.empty())
+    line.insert(at, fmt::format(R"(,"site":"{}")", site));
+}
+
 }  // namespace tideline::answers

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/units.h"
@@ -70,5 +71,7 @@ struct Event {
 
 // One line of JSON without its newline (docs/formats/event.schema.json). The only writer of events. REQUIRES: event.result.
 std::string event_json(const Event& event);
+// Adds the key `site` to such a line, if it has a task. REQUIRES: is_name(site), or it is empty, which adds nothing.
+void add_site(std::string& line, std::string_view site);
 
 }  // namespace tideline::answers

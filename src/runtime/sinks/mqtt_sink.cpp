@@ -457,8 +457,7 @@ class SiteMqttSink : public Sink {
       own_backoff_.reset();
     } else {
       // One failure is normal when the broker restarts.
-      if (own_retry_at_ && !cancel.cancelled())
-        health_.warn("the topics for Home Assistant are not published: " + kept.error().message);
+      if (own_retry_at_ && !cancel.cancelled()) health_.warn("the site's own topics are not published: " + kept.error().message);
       own_retry_at_ = deadline_in(own_backoff_.next());
     }
     return {};
@@ -531,8 +530,7 @@ Result<std::unique_ptr<Sink>> open_mqtt_sink(MqttSinkSettings settings, SinkHeal
   for (const Route& route : settings.routes)
     if (settings.is_site && with_names(topic, route.task, route.source) == status_topic_of(topic))
       return status_topic_clash(route.task, status_topic_of(topic));
-  if (!settings.site_id.name.empty() && std::ranges::any_of(settings.entries, &AnswerSink::home_assistant))
-    return open_checked<SiteMqttSink>(std::move(settings), health);
+  if (!settings.site_id.name.empty()) return open_checked<SiteMqttSink>(std::move(settings), health);
   settings.site_id = {};
   return open_checked<MqttSink>(std::move(settings), health);
 }

@@ -22,7 +22,8 @@ struct MqttSinkSettings {
   std::shared_ptr<DiscoveryIds> discovery_ids;
   std::string node = {};                                                     // as in OutletOptions
   std::function<std::map<std::string, SourceAccount>()> accounts = nullptr;  // the same
-  // With a name, entries with `home_assistant` also publish under site_topic_of(), and discovery refers only to that.
+  // With a name, the site has its own status under site_topic_of(). Entries with `home_assistant` also publish their states
+  // there, and discovery refers only to these.
   SiteId site_id = {};
 };
 

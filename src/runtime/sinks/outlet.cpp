@@ -206,9 +206,17 @@ class DeliveryOutlet final : public Outlet {
         passed->picture = nullptr;
         passed->result = nullptr;
       }
+      add_site(passed->line, site_id_.name);
       enqueue(lane, std::move(*passed));
     });
     if (!is_queued) lane.health.count_lost(1, "an internal error; see the log");
+  }
+
+  void publish_to_all(const Event& event) override {
+    for (const auto& lane : lanes_) {
+      const std::lock_guard lock(lane->mutex);
+      if (lane->config.kind != AnswerSink::Kind::kPictures) enqueue(*lane, event);
+    }
   }
 
   std::string awaited_sink(const std::vector<AnswerSink>& sinks) const override {
@@ -333,6 +341,7 @@ class DeliveryOutlet final : public Outlet {
     alarm.result = std::make_shared<const ModelResult>(OutputArrays());
     alarm.reports = {{.alarm = {.kind = Alarm::Kind::kDisk, .start_ms = alarm.taken_ms, .text = text}}};
     alarm.line = event_json(alarm);
+    add_site(alarm.line, site_id_.name);
     for (const auto& lane : lanes_) {
       const std::lock_guard lock(lane->mutex);
       if (lane->config.notifies()) enqueue(*lane, alarm);
@@ -342,11 +351,12 @@ class DeliveryOutlet final : public Outlet {
   // A task's states cannot pass from one entry to another, and the site's id decides about topics and connections.
   bool keeps_states(const AnswerSink& connection, const Routing& before, const Routing& after) const {
     const auto was = announcing_entries(before, connection), is = announcing_entries(after, connection);
-    if (was.empty() || is.empty()) return was.empty() == is.empty();
     const auto id = site_id_of(options_);
-    return id && id->name == site_id_.name && id->is_sparse == site_id_.is_sparse &&
-           std::ranges::all_of(was,
-                               [&](const auto& task) { return !is.contains(task.first) || is.at(task.first) == task.second; });
+    if (!id || id->name != site_id_.name) return false;
+    if (was.empty() || is.empty()) return was.empty() == is.empty();
+    return id->is_sparse == site_id_.is_sparse && std::ranges::all_of(was, [&](const auto& task) {
+             return !is.contains(task.first) || is.at(task.first) == task.second;
+           });
   }
 
   // Events move between spools only while both are closed.

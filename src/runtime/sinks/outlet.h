@@ -67,6 +67,9 @@ class Outlet {
   // `sink`: its index in `sinks`.
   virtual void publish(std::size_t sink, Event event) = 0;
 
+  // An event that belongs to no task, for every sink that takes lines, whatever its filter. Its line is sent as it is.
+  virtual void publish_to_all(const Event& event) = 0;
+
   // The name of one of these sinks for which a source that can wait should do so, because its queue is nearly full; else empty.
   virtual std::string awaited_sink(const std::vector<AnswerSink>& sinks) const = 0;
 

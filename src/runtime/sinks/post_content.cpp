@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/base/base64.h"
+#include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/endpoints/hours.h"
 #include "core/endpoints/zone.h"
@@ -171,6 +172,7 @@ std::set<std::string> subjects_of(const nlohmann::json& line) {
 struct Notification {
   std::string text;
   bool is_quiet = false;  // it calls for no response, so the phone need not ring
+  std::string site = {};  // may be empty
 };
 
 Notification notification_of(const Event& event, std::int64_t now_ms) {
@@ -180,6 +182,7 @@ Notification notification_of(const Event& event, std::int64_t now_ms) {
     return word_of(member_of(alarm, "type")) == "end" || (is_of_value(alarm) && word_of(member_of(line, "incident")) == "digest");
   };
   Notification notification{event_sentence(event), !alarms.empty() && std::all_of(alarms.begin(), alarms.end(), is_quiet)};
+  if (const std::string site = word_of(member_of(line, "site")); is_name(site)) notification.site = site;
   const std::optional<std::time_t> time = old_time(event, line, now_ms);
   if (std::tm day{}; time && ::localtime_r(&*time, &day) != nullptr)
     notification.text +=
@@ -207,7 +210,8 @@ std::string subject_if_old(const Event& event, std::int64_t now_ms) {
 }
 
 PostContent chat_content(const Event& event, std::int64_t now_ms, bool has_rung) {
-  const auto [sentence, is_quiet] = notification_of(event, now_ms);
+  const auto [words, is_quiet, site] = notification_of(event, now_ms);
+  const std::string sentence = site.empty() ? words : site + ", " + words;
   // Slack and Telegram share `text`, and only Slack decodes entities, so what could mention somebody becomes its full-width form.
   std::string text, markdown;
   for (const char each : sentence) text += each == '@' ? "\uff20" : each == '<' ? "\uff1c" : std::string(1, each);
@@ -235,13 +239,14 @@ PostContent json_content(const Event& event, std::string_view jpeg) {
 }
 
 PostContent ntfy_content(const Event& event, std::string_view jpeg, std::int64_t now_ms, bool has_rung) {
-  const auto [sentence, is_quiet] = notification_of(event, now_ms);
+  const auto [sentence, is_quiet, site] = notification_of(event, now_ms);
   PostContent content{.headers = {"Content-Type: text/plain; charset=utf-8"}, .body = sentence};
   // The encoding of RFC 2047 takes any label through a header.
   if (!jpeg.empty())
     content = {.headers = {"Content-Type: image/jpeg", "X-Filename: snapshot.jpg",
                            fmt::format("X-Message: =?UTF-8?B?{}?=", to_base64(sentence))},
                .body = std::string(jpeg)};
+  if (!site.empty()) content.headers.push_back("X-Title: " + site);
   // It overrides a priority in the address.
   if (is_quiet || has_rung) content.headers.emplace_back("X-Priority: low");
   return content;

@@ -1,5 +1,6 @@
 // Events to an HTTP server: one POST each, on one connection.
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <map>
 
@@ -116,7 +117,14 @@ class PostSink : public Sink {
   PostContent content_of(const Event& event, std::string_view jpeg, bool has_rung) const {
     switch (config_.format) {
       case AnswerSink::Format::kChat: return chat_content(event, wall_ms(), has_rung);
-      case AnswerSink::Format::kNtfy: return ntfy_content(event, jpeg, wall_ms(), has_rung);
+      case AnswerSink::Format::kNtfy: {
+        PostContent content = ntfy_content(event, jpeg, wall_ms(), has_rung);
+        // The site's name would override a title in the address.
+        const auto has_key = [&](const char* key) { return url_.find(key) != std::string::npos; };
+        if (std::ranges::any_of(std::array{"?title=", "&title=", "?t=", "&t="}, has_key))
+          std::erase_if(content.headers, [](const std::string& header) { return header.starts_with("X-Title:"); });
+        return content;
+      }
       case AnswerSink::Format::kJson: break;
     }
     return json_content(event, jpeg);

@@ -1,5 +1,5 @@
-// The id of a site, which keeps its topics and Home Assistant entities apart from those of other sites on the same broker. It is
-// a file beside the fleet file, which any fleet may have. It is a stored format. Stateless.
+// The name of a site, in its events, notifications, status and MQTT topics. It is a file beside the fleet file, which any fleet
+// may have. It is a stored format. Stateless.
 #pragma once
 
 #include <string>
