@@ -103,8 +103,8 @@ Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
   // The addresses and commands in these files may use any variable.
   if (options.cameras.empty() && options.sinks.empty()) process.environment = node_environment();
   if (namespaces_) process.words = namespaces_->enter(i);
-  const std::string listen =
-      namespaces_ ? fmt::format("0.0.0.0:{}", kNamespacePort) : fmt::format("127.0.0.1:{}", is_restart ? node.port : 0);
+  const Address own = options.listen.value_or(Address{"127.0.0.1", is_restart ? node.port : std::uint16_t{0}});
+  const std::string listen = namespaces_ ? fmt::format("0.0.0.0:{}", kNamespacePort) : to_string(own);
   for (const std::string& word : std::vector<std::string>{
            unresolved ? options.binary : resolved.string(), "node", "--name=" + node.name, "--listen", listen, "--slowdown",
            fmt::format("{}", node.slowdown), "--store", fmt::format("{}/{}", options.store_folder, file_name_of_node(node.name))})
@@ -122,6 +122,7 @@ Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
   if (!options.trust.empty()) process.words.push_back("--trust=" + options.trust);
   if (node.name == options.dealer) process.words.emplace_back("--dealer");
   if (options.is_traced) process.words.emplace_back("--emulation-input");
+  process.words.insert(process.words.end(), options.words.begin(), options.words.end());
   pass_on_log_level(process.words);
   for (std::size_t link = 0; link < links_.size(); ++link)
     if (emulation_ != LinkEmulation::kNone && static_cast<std::size_t>(links_[link].from) == i)
@@ -137,7 +138,7 @@ Status LocalCluster::start_daemon(std::size_t i, const CancelToken& cancel) {
   }
   TIDELINE_TRY(const Address address, wait_until_ready(processes_[i], node.name, process.error_file, cancel));
   if (namespaces_ || is_restart) return {};
-  cluster_.nodes[i].host = "127.0.0.1";
+  cluster_.nodes[i].host = own.host == "0.0.0.0" ? "127.0.0.1" : own.host == "::" ? "::1" : own.host;
   cluster_.nodes[i].port = address.port;
   return {};
 }

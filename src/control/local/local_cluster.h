@@ -20,6 +20,7 @@
 
 #include "control/local/namespaces.h"
 #include "control/local/trace.h"
+#include "core/base/address.h"
 #include "core/base/cancel.h"
 #include "core/base/result.h"
 #include "core/platform/process.h"
@@ -41,12 +42,14 @@ struct LocalOptions {
   std::string log_folder;  // NODE.log for each daemon; empty: their logs go to standard error
   // In namespaces: whether this process reaches every node, or the source alone.
   bool reach_all = true;
-  std::string cameras;          // every node's file of cameras; empty: they read none
-  std::string sinks = {};       // every node's file of sinks; empty: they have none
-  bool is_traced = false;       // apply() will be called; needs kTransport
-  std::size_t connections = 0;  // that each daemon takes at most; 0: as it does by itself
-  std::string dealer = {};      // the node that is started with --dealer; empty: none
-  std::string trust = {};       // every node's trust folder; empty: none
+  std::string cameras;                  // every node's file of cameras; empty: they read none
+  std::string sinks = {};               // every node's file of sinks; empty: they have none
+  bool is_traced = false;               // apply() will be called; needs kTransport
+  std::size_t connections = 0;          // that each daemon takes at most; 0: as it does by itself
+  std::string dealer = {};              // the node that is started with --dealer; empty: none
+  std::string trust = {};               // every node's trust folder; empty: none
+  std::optional<Address> listen = {};   // of a single node that other machines call; nothing: a free port of loopback
+  std::vector<std::string> words = {};  // further arguments of every node
 };
 
 // A local node has the workers that the file states, or one. Call before planning: a profile may name those of a real node.

@@ -5,8 +5,10 @@
 #include <fmt/format.h>
 
 #include "core/base/mutex.h"
+#include "core/platform/files.h"
 #include "core/platform/peer_account.h"
 #include "net/access/account.h"
+#include "net/authority/folder.h"
 #include "net/authority/renewer.h"
 #include "net/transport/tls.h"
 #include "net/trust/credentials.h"
@@ -14,6 +16,8 @@
 
 namespace tideline {
 namespace {
+
+constexpr std::size_t kAddressBytesMax = 300;
 
 class AccessTrust final : public LinkTrust {
  public:
@@ -28,6 +32,19 @@ class AccessTrust final : public LinkTrust {
       TIDELINE_TRY(opened_, authority::open_renewing(folder));
     }
     return opened_;
+  }
+
+  // The file is read for each connection, so a running node follows `watch --join`.
+  Result<std::shared_ptr<trust::Credentials>> credentials_for(const Address& server) override {
+    if (!access_.credentials) return credentials();
+    const std::string folder = authority::file_in(access_.credentials->folder(), fmt::format("../{}", kUplinkFolder));
+    const auto node = read_file(authority::file_in(folder, kUplinkNodeFile), kAddressBytesMax);
+    if (!node || *node != to_string(server) + "\n") return credentials();
+    const MutexLock lock(mutex_);
+    if (!uplink_) {
+      TIDELINE_TRY(uplink_, trust::Credentials::open(folder));
+    }
+    return uplink_;
   }
 
   bool is_plain(int socket, trust::Side side) override {
@@ -62,6 +79,7 @@ class AccessTrust final : public LinkTrust {
   const NodeAccess access_;
   Mutex mutex_;
   std::shared_ptr<trust::Credentials> opened_ TIDELINE_GUARDED_BY(mutex_);
+  std::shared_ptr<trust::Credentials> uplink_ TIDELINE_GUARDED_BY(mutex_);
 };
 
 }  // namespace

@@ -19,6 +19,11 @@ namespace trust {
 class Credentials;
 }
 
+// Beside the trust folders of a site that has joined a server: the one from that server's authority. It is used only towards the
+// node whose HOST:PORT is the line in its file.
+inline constexpr const char* kUplinkFolder = "uplink";
+inline constexpr const char* kUplinkNodeFile = "node.txt";
+
 struct NodeAccess {
   std::shared_ptr<trust::Credentials> credentials = nullptr;  // of a trust folder that the user or a site has set
   std::vector<IpNetwork> open_to = {};                        // ignored with `credentials`

@@ -33,8 +33,17 @@ Result<bool> has_lost_entries(const std::string& pem, const std::string& earlier
 // Only a handshake checks a certificate's validity period, so each renewal needs a new connection.
 bool may_ask_again(const Connection& connection) {
   const trust::Identity* peer = connection.identity();
-  return peer != nullptr && peer->role == trust::Role::kNode && trust::wall_now() < renewal_time(*peer);
+  return peer != nullptr && (peer->role == trust::Role::kNode || peer->role == trust::Role::kSite) &&
+         trust::wall_now() < renewal_time(*peer);
 }
+
+// Null unless the peer is one.
+const trust::Identity* site_of(const Connection& connection) {
+  const trust::Identity* peer = connection.identity();
+  return peer != nullptr && peer->role == trust::Role::kSite ? peer : nullptr;
+}
+
+Error not_a_site() { return {ErrorCode::kPermissionDenied, "only the sites of a server send reports and download models"}; }
 
 }  // namespace
 
@@ -46,7 +55,8 @@ Result<std::unique_ptr<Issuer>> Issuer::listen(Authority authority, const Addres
   std::unique_ptr<Issuer> issuer(new Issuer(std::move(authority)));
   issuer->hooks_ = std::move(hooks);
   TIDELINE_CHECK_OK(issuer->revocations_after(0));
-  issuer->transport_ = make_tls_transport(std::move(credentials), {.anonymous_clients = true});
+  issuer->transport_ =
+      make_tls_transport(std::move(credentials), {.tcp = {.connections_max = kConnectionsMax}, .anonymous_clients = true});
   TIDELINE_TRY(issuer->listener_, issuer->transport_->listen(address));
   return issuer;
 }
@@ -79,8 +89,8 @@ void Issuer::run(const CancelToken& stop) {
       stop.wait_for(kAcceptPause);
     });
   }
-  for (const auto& kind : clients_)
-    for (const auto& client : kind)
+  for (const auto& [kind, clients] : clients_)
+    for (const auto& client : clients)
       if (const auto open = client.lock()) open->shutdown();
   pool_.finish();
   // A backup may have been restored since the last request.
@@ -89,9 +99,10 @@ void Issuer::run(const CancelToken& stop) {
 
 void Issuer::admit(std::unique_ptr<Connection> accepted) {
   const std::shared_ptr<Connection> connection = std::move(accepted);
-  auto& kind = clients_[connection->identity() != nullptr ? 1 : 0];
+  const trust::Identity* const site = site_of(*connection);
+  Clients& kind = clients_[site != nullptr ? "site " + site->name : connection->identity() != nullptr ? "member" : "anonymous"];
   std::erase_if(kind, [](const std::weak_ptr<Connection>& client) { return client.expired(); });
-  if (kind.size() >= kClientsMax) {
+  if (kind.size() >= (site != nullptr ? kSiteClientsMax : kClientsMax)) {
     if (const auto oldest = kind.front().lock()) oldest->shutdown();
     kind.pop_front();
   }
@@ -106,12 +117,26 @@ void Issuer::serve(Connection& connection) {
     if (!body && body.error().code != ErrorCode::kCorrupt) return;
     if (!is_first && !may_ask_again(connection)) return;
     const Result<Request> request = body ? decode_request(*body) : body.error();
-    const Reply reply = request ? respond(*request, connection) : Reply{.error = request.error()};
+    Reply reply;
+    Result<std::string> piece = std::string();
+    if (!request)
+      reply.error = request.error();
+    else if (!request->download)
+      reply = respond(*request, connection);
+    else if (piece = piece_for(*request->download, connection); !piece)
+      reply.error = piece.error();
     if (reply.error) refusals_.log(LogLevel::kWarning, fmt::format("refused {}: {}", connection.peer(), reply.error->message));
     if (!send_message(connection, encode(reply), deadline_in(kSendTimeout))) return;
+    if (piece && !piece->empty() && !send_message(connection, *piece, deadline_in(kSendTimeout))) return;
     if (reply.error || !may_ask_again(connection)) return connection.finish(deadline_in(kCloseTimeout));
     connection.rely_on_heartbeats();
   }
+}
+
+Result<std::string> Issuer::piece_for(const Download& download, const Connection& connection) const {
+  const trust::Identity* const site = site_of(connection);
+  if (site == nullptr || !hooks_.on_download) return not_a_site();
+  return hooks_.on_download(*site, download);
 }
 
 Reply Issuer::respond(const Request& request, const Connection& connection) {
@@ -132,6 +157,13 @@ Reply Issuer::respond(const Request& request, const Connection& connection) {
   if (request.join && reply.error) return reply;
   reply.revoked = std::move(*revoked);
   if (request.join) reply.authority = authority_.root_pem();
+  if (request.report.empty() || reply.error) return reply;
+  const trust::Identity* const site = site_of(connection);
+  auto orders = site != nullptr && hooks_.on_report ? hooks_.on_report(*site, request.report) : not_a_site();
+  if (orders)
+    reply.orders = std::move(*orders);
+  else
+    reply.error = orders.error();
   return reply;
 }
 

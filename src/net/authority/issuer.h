@@ -2,9 +2,9 @@
 // revocation list. It keeps no state outside the authority's folder, so other commands take effect at once.
 #pragma once
 
-#include <array>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 
@@ -22,6 +22,9 @@ struct IssuerHooks {
   OnHost on_refresh = nullptr;         // only for a host that has presented a valid certificate
   MemberCheck check_member = nullptr;  // before a late renewal
   bool has_one_node_per_name = false;  // a node that joins revokes its predecessors (succession.h)
+  // These serve the role site. The first returns Reply::orders, and the second at least one byte. Their errors go to the site.
+  std::function<Result<std::string>(const trust::Identity& site, const std::string& report)> on_report = nullptr;
+  std::function<Result<std::string>(const trust::Identity& site, const Download& piece)> on_download = nullptr;
 };
 
 class Issuer {
@@ -35,10 +38,15 @@ class Issuer {
  private:
   // Of each kind, with and without a certificate. A further one closes the oldest, so stalled clients cannot block others.
   static constexpr std::size_t kClientsMax = 64;
+  // Sites count by name instead, so that none can displace another: one connection for reports, and one for a download.
+  static constexpr std::size_t kSiteClientsMax = 2;
+  static constexpr std::size_t kConnectionsMax = 2 * kClientsMax + kSitesMax * kSiteClientsMax;
+  using Clients = std::deque<std::weak_ptr<Connection>>;  // the oldest first
 
   explicit Issuer(Authority authority) : authority_(std::move(authority)) {}
   void admit(std::unique_ptr<Connection> accepted);
   void serve(Connection& connection);
+  Result<std::string> piece_for(const Download& download, const Connection& connection) const;
   Reply respond(const Request& request, const Connection& connection);
   Result<std::string> certificate_for(const Request& request, const Connection& connection);
   Result<std::string> renew_late(const LateRenewal& request, const Connection& connection);
@@ -48,14 +56,14 @@ class Issuer {
   IssuerHooks hooks_;
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<Listener> listener_;
-  std::array<std::deque<std::weak_ptr<Connection>>, 2> clients_;  // of run()'s thread; the oldest first
+  std::map<std::string, Clients> clients_;  // of run()'s thread; by kind
   LogLimit refusals_;
   LogLimit failures_;
   std::mutex list_mutex_;
   // Guarded by list_mutex_: the revocation list as last parsed.
   std::string list_pem_;
   std::int64_t list_number_ = 0;
-  ThreadPool pool_{2 * kClientsMax};
+  ThreadPool pool_{kConnectionsMax};
 };
 
 // An Issuer that serves on a thread of its own until it is destroyed.

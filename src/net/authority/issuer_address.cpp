@@ -25,9 +25,11 @@ Result<Address> choose_issuer(const std::string& folder, const std::string& list
   auto wanted = with_default_port(listen, kIssuerPort);
   if (!wanted) return with_context(wanted.error(), "--listen");
   if (wanted->host.empty())
-    return Error{ErrorCode::kInvalidArgument,
-                 "there is no open port for joining yet: add --listen with this machine's address (`hostname -I` shows it). If "
-                 "the new machine cannot reach this one, use --out FOLDER, for a site with --address ITS_HOST"};
+    return Error{
+        ErrorCode::kInvalidArgument,
+        "there is no open port for joining yet: add --listen with this machine's address (`hostname -I` shows it). If "
+        "the new machine cannot reach this one, have this site join it (docs/start/many-sites.md), or without a site use "
+        "--out FOLDER"};
   // The running issuer may hold the port.
   const bool keeps_port = stored && stored->port == wanted->port;
   const auto transport = make_tcp_transport({});

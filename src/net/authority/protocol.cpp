@@ -20,13 +20,37 @@ std::string json_text(const nlohmann::json& value) {
   return value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
+// Empty if the key is missing.
+Result<std::string> object_text(JsonMap& map, std::string_view key) {
+  if (!map.has(key)) return std::string();
+  TIDELINE_TRY(const nlohmann::json* const object, map.object(key));
+  if (!object->is_object()) return map.error(key, "expected an object");
+  return json_text(*object);
+}
+
+Result<Download> download_from(JsonMap& map) {
+  Download download;
+  TIDELINE_TRY(download.version, map.text("version"));
+  TIDELINE_TRY(download.file, map.text("file"));
+  TIDELINE_TRY(const std::int64_t offset, map.integer("offset", 0, std::numeric_limits<std::int64_t>::max()));
+  TIDELINE_TRY(const std::int64_t bytes, map.integer("bytes", 1, kDownloadBytesMax));
+  download.offset = static_cast<std::uint64_t>(offset);
+  download.bytes = static_cast<std::size_t>(bytes);
+  return download;
+}
+
 Result<Request> request_from(std::string_view body) {
   TIDELINE_TRY(const nlohmann::json document, parse_json(body, "request"));
   JsonMap map(document, "request", "");
   Request request;
   TIDELINE_TRY(const std::string kind, map.text("request"));
   TIDELINE_TRY(request.revocation_number, map.integer_or("revocation_number", 0, 0, std::numeric_limits<std::int64_t>::max()));
+  if (kind == "download") {
+    TIDELINE_TRY(request.download, download_from(map));
+    return request;
+  }
   if (kind == "refresh") {
+    TIDELINE_TRY(request.report, object_text(map, "report"));
     if (!map.has("expired_serial")) return request;
     LateRenewal& late = request.late_renewal.emplace();
     TIDELINE_TRY(late.serial, map.text("expired_serial"));
@@ -52,6 +76,7 @@ Result<Reply> reply_from(std::string_view body) {
   TIDELINE_TRY(reply.authority, map.text_or("authority", ""));
   TIDELINE_TRY(reply.certificate, map.text_or("certificate", ""));
   TIDELINE_TRY(reply.revoked, map.text_or("revoked", ""));
+  TIDELINE_TRY(reply.orders, object_text(map, "orders"));
   if (!map.has("error")) return reply;
   TIDELINE_TRY(const std::int64_t code, map.integer("error", 1, static_cast<std::int64_t>(kLastErrorCode)));
   TIDELINE_TRY(const std::string message, map.text("message"));
@@ -76,7 +101,14 @@ std::string encode(const Request& request) {
   } else if (const auto& late = request.late_renewal) {
     body["expired_serial"] = late->serial;
     body["csr"] = late->signing_request;
+  } else if (const auto& piece = request.download) {
+    body.update({{"request", "download"},
+                 {"version", piece->version},
+                 {"file", piece->file},
+                 {"offset", piece->offset},
+                 {"bytes", piece->bytes}});
   }
+  if (!request.report.empty()) body["report"] = nlohmann::json::parse(request.report, nullptr, false);
   return json_text(body);
 }
 
@@ -85,6 +117,7 @@ std::string encode(const Reply& reply) {
   if (!reply.authority.empty()) body["authority"] = reply.authority;
   if (!reply.certificate.empty()) body["certificate"] = reply.certificate;
   if (!reply.revoked.empty()) body["revoked"] = reply.revoked;
+  if (!reply.orders.empty()) body["orders"] = nlohmann::json::parse(reply.orders, nullptr, false);
   if (reply.error) {
     body["error"] = static_cast<int>(reply.error->code);
     body["message"] = reply.error->message;

@@ -19,6 +19,18 @@ namespace tideline::authority {
 inline constexpr std::size_t kRequestBytesMax = 4096;
 inline constexpr std::size_t kReplyBytesMax = trust::kPemBytesMax + (std::size_t{256} << 10U);
 
+inline constexpr std::size_t kDownloadBytesMax = std::size_t{1} << 20U;
+// Of one server. Each keeps a connection and a thread of its issuer.
+inline constexpr std::size_t kSitesMax = 500;
+
+// A piece of a file of a model version. It follows a reply without an error, as a message of its own.
+struct Download {
+  std::string version;
+  std::string file;  // empty: the version's manifest
+  std::uint64_t offset = 0;
+  std::size_t bytes = 0;  // at most; 1 to kDownloadBytesMax
+};
+
 struct Request {
   // Without it, a client with a certificate asks for its renewal.
   std::optional<Application> join = {};
@@ -26,6 +38,9 @@ struct Request {
   std::optional<LateRenewal> late_renewal = {};
   // Of the revocation list that the client has.
   std::int64_t revocation_number = 0;
+  // Only of the role site:
+  std::string report = {};                // a JSON object, with a refresh
+  std::optional<Download> download = {};  // in place of one
 };
 
 // Texts are PEM; an empty one has nothing new.
@@ -34,6 +49,7 @@ struct Reply {
   std::string certificate = {};
   std::string revoked = {};
   std::optional<Error> error = {};  // why there is no certificate
+  std::string orders = {};          // a JSON object, in reply to a report
 };
 
 // Errors are kCorrupt and quote nothing, because a request holds a secret. Unknown keys are ignored.

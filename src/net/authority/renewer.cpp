@@ -16,8 +16,8 @@
 #include "core/base/log.h"
 #include "core/base/mutex.h"
 #include "core/base/text.h"
+#include "net/authority/issuer_connection.h"
 #include "net/authority/renewal.h"
-#include "net/transport/tls.h"
 #include "net/trust/policy.h"
 
 namespace tideline::authority {
@@ -33,8 +33,8 @@ constexpr int kQuietFailures = 3;
 constexpr Seconds kLongStartWait{5}, kShortStartWait{1};
 // Each is tried as the issuer's host while that does not respond.
 constexpr std::size_t kCallerHostsMax = 4;
-// A router may have forgotten a kept connection without a word. A new one gets as long as in ask_issuer().
-constexpr milliseconds kKeptReplyWait{3'000}, kNewConnectWait{10'000}, kNewReplyWait{60'000};
+// A refused site asks this rarely, because each attempt costs two handshakes on a link that may be metered.
+constexpr std::chrono::minutes kRefusedSitePause{10};
 
 milliseconds poll_period(const trust::Identity& identity) {
   return std::clamp(milliseconds(identity.not_after - identity.not_before) / 10, kPollPeriodMin, kPollPeriodMax);
@@ -45,47 +45,10 @@ bool is_near_expiry(const trust::Identity& identity) {
   return identity.not_after - trust::wall_now() <= std::min(30 * kDay, (identity.not_after - identity.not_before) / 6);
 }
 
-// As ask_issuer(), but it keeps the connection: a handshake each minute would be most of an idle node's traffic. The issuer may
-// close it at any time.
-class IssuerConnection {
- public:
-  explicit IssuerConnection(std::shared_ptr<trust::Credentials> credentials) : credentials_(std::move(credentials)) {}
-
-  bool is_open() const { return connection_ != nullptr; }
-
-  Result<Reply> ask(const Address& issuer, const Request& request, const CancelToken& cancel) {
-    const std::pair ends{issuer, credentials_->identity().serial};
-    if (connection_ && ends == ends_ && !connection_->ended())
-      if (auto reply = exchange(request, kKeptReplyWait, cancel)) return reply;
-    connection_.reset();
-    ends_ = ends;
-    transport_ = make_tls_transport(credentials_, {});
-    TIDELINE_TRY(connection_, connect_to_issuer(*transport_, issuer, deadline_in(kNewConnectWait), cancel));
-    connection_->rely_on_heartbeats();
-    auto reply = exchange(request, kNewReplyWait, cancel);
-    if (!reply || reply->error) connection_.reset();
-    return reply;
-  }
-
- private:
-  Result<Reply> exchange(const Request& request, milliseconds timeout, const CancelToken& cancel) {
-    const auto watch = cancel.watch([this] { connection_->shutdown(); });
-    const SteadyTime deadline = deadline_in(timeout);
-    TIDELINE_CHECK_OK(send_message(*connection_, encode(request), deadline));
-    TIDELINE_TRY(const std::string body, receive_message(*connection_, kReplyBytesMax, deadline));
-    return decode_reply(body);
-  }
-
-  const std::shared_ptr<trust::Credentials> credentials_;
-  std::unique_ptr<Transport> transport_;
-  std::unique_ptr<Connection> connection_;
-  std::pair<Address, std::string> ends_;  // the issuer, and the serial of our certificate
-};
-
 class Renewer {
  public:
-  explicit Renewer(std::shared_ptr<trust::Credentials> credentials)
-      : credentials_(std::move(credentials)), thread_([this] { run(); }) {}
+  explicit Renewer(std::shared_ptr<trust::Credentials> credentials, Reporter* reporter = nullptr)
+      : credentials_(std::move(credentials)), reporter_(reporter), thread_([this] { run(); }) {}
 
   ~Renewer() {
     stop_.cancel();
@@ -112,9 +75,17 @@ class Renewer {
   bool is_node() const { return credentials_->identity().role == trust::Role::kNode; }
   bool is_due() const { return trust::wall_now() >= renewal_time(credentials_->identity()); }
 
+  // False after the stop.
+  bool wait(milliseconds pause) const {
+    if (reporter_ == nullptr || is_refused_) return !stop_.wait_for(pause);
+    for (const SteadyTime until = deadline_in(pause); std::chrono::steady_clock::now() < until && !reporter_->is_due();)
+      if (stop_.wait_for(kPollPeriodMin)) return false;
+    return !stop_.cancelled();
+  }
+
   void run() {
     Backoff retry(kPollPeriodMin, kPollPeriodMax);
-    for (milliseconds pause{0}; !stop_.wait_for(pause); first_round_.cancel()) {
+    for (milliseconds pause{0}; wait(pause); first_round_.cancel()) {
       pause = kPollPeriodMax;
       guarded("renewing the certificate", [&] {
         const Status refreshed = refresh();
@@ -130,12 +101,18 @@ class Renewer {
           retry.reset();
         else
           pause = std::min(pause, retry.next());
+        if (reporter_ == nullptr) return;
+        reporter_->take(refreshed ? Result<std::string>(orders_) : refreshed.error());
+        is_refused_ = !refreshed && is_denial(refreshed.error().code);
+        if (is_refused_) pause = kRefusedSitePause;
       });
     }
   }
 
   Status refresh() {
     const std::string& folder = credentials_->folder();
+    const std::string own_report = reporter_ != nullptr ? reporter_->report() : "";
+    orders_.clear();
     // Another process may have renewed. Files that do not load are reported by Credentials.
     (void)credentials_->reload();
     TIDELINE_TRY(const std::optional<Address> issuer, read_issuer(folder));
@@ -144,8 +121,9 @@ class Renewer {
     if (!renewed_pem_.empty()) (void)store_certificate(folder, renewed_pem_);
     TIDELINE_TRY(const trust::Certificate root, own_root(*credentials_));
     // For the same reasons this is the folder's number, and not that of the list in force.
-    const Request request{.revocation_number = revocation_number(folder, *root)};
-    auto reply = is_node() ? connection_.ask(*issuer, request, stop_) : ask_issuer(credentials_, *issuer, request, stop_);
+    const Request request{.revocation_number = revocation_number(folder, *root), .report = own_report};
+    auto reply = is_node() || reporter_ != nullptr ? connection_.ask(*issuer, request, stop_)
+                                                   : ask_issuer(credentials_, *issuer, request, stop_);
     if (!reply && is_offline(reply.error()))
       if (auto moved = ask_moved_issuer(*issuer, request)) reply = std::move(*moved);
     Status asked = reply ? Status() : reply.error();
@@ -157,6 +135,7 @@ class Renewer {
       if (reply && !reply->certificate.empty()) asked = {};
     }
     if (!reply) return asked;
+    orders_ = reply->orders;
     const Status listed = reply->revoked.empty() ? Status() : apply_list(*root, reply->revoked);
     // A denial concerns only the certificate.
     if (listed && (!reply->error || is_denial(reply->error->code))) credentials_->confirm_revocations();
@@ -244,6 +223,9 @@ class Renewer {
   }
 
   const std::shared_ptr<trust::Credentials> credentials_;
+  Reporter* const reporter_;  // may be null
+  std::string orders_;        // of the last reply
+  bool is_refused_ = false;
   IssuerConnection connection_{credentials_};
   const CancelToken stop_;
   const CancelToken first_round_;  // cancelled when it has ended
@@ -295,6 +277,15 @@ Result<std::shared_ptr<trust::Credentials>> open_renewing(const std::string& fol
   TIDELINE_TRY(const std::shared_ptr<Renewer> renewer, shared_renewer(folder));
   renewer->wait_for_first_round();
   return std::shared_ptr<trust::Credentials>(renewer->credentials(), RenewerHandle{renewer});
+}
+
+Result<std::shared_ptr<void>> keep_reporting(const std::string& folder, Reporter& reporter) {
+  TIDELINE_TRY(auto credentials, trust::Credentials::open(folder));
+  try {
+    return std::shared_ptr<void>(std::make_shared<Renewer>(std::move(credentials), &reporter));
+  } catch (const std::system_error& error) {
+    return Error{ErrorCode::kOverloaded, fmt::format("cannot start a thread for reports: {}", error.what())};
+  }
 }
 
 void note_caller(const std::shared_ptr<trust::Credentials>& credentials, const std::string& host) {

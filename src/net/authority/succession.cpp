@@ -28,9 +28,9 @@ Status revoke_earlier_tokens(const Authority& own, const std::string& name) {
 
 }  // namespace
 
-Result<Token> invite_by_token(const Authority& own, const std::string& node) {
+Result<Token> invite_by_token(const Authority& own, const std::string& node, trust::Role role) {
   TIDELINE_CHECK_OK(revoke_earlier_tokens(own, node));
-  return own.make_token({{node, trust::Role::kNode}, kRenewedLifetime}, kTokenLifetime);
+  return own.make_token({{node, role}, kRenewedLifetime}, kTokenLifetime);
 }
 
 Result<trust::Identity> invite_by_folder(const Authority& own, const std::string& node, const std::string& out) {
@@ -44,13 +44,13 @@ Result<trust::Identity> invite_by_folder(const Authority& own, const std::string
 }
 
 Status revoke_predecessors(const Authority& own, const trust::Identity& successor) {
-  if (successor.role != trust::Role::kNode) return {};
+  if (successor.role != trust::Role::kNode && successor.role != trust::Role::kSite) return {};
   TIDELINE_TRY(const auto records, certificates_of(own, successor.name));
   const auto kept = std::ranges::find_if(records, [&](const auto& record) { return record.identity.serial == successor.serial; });
   // A predecessor may repeat its join.
   if (kept == records.end() || kept->revoked) return {};
   for (const CertificateRecord& record : records) {
-    const bool is_invited_node = record.identity.role == trust::Role::kNode && record.grant.lifetime != kOwnLifetime;
+    const bool is_invited_node = record.identity.role == successor.role && record.grant.lifetime != kOwnLifetime;
     if (is_invited_node && record.key_id != kept->key_id && !record.revoked)
       TIDELINE_CHECK_OK(own.revoke_serial(record.identity.serial));
   }

@@ -9,7 +9,7 @@
 namespace tideline::authority {
 
 // The issuer that redeems the token needs IssuerHooks::has_one_node_per_name.
-Result<Token> invite_by_token(const Authority& own, const std::string& node);
+Result<Token> invite_by_token(const Authority& own, const std::string& node, trust::Role role = trust::Role::kNode);
 // Writes the trust folder `out`.
 Result<trust::Identity> invite_by_folder(const Authority& own, const std::string& node, const std::string& out);
 // The name's node certificates with another key. The nodes beside the authority keep theirs.

@@ -31,6 +31,8 @@ class LinkTrust {
  public:
   virtual ~LinkTrust() = default;
   virtual Result<std::shared_ptr<trust::Credentials>> credentials() = 0;
+  // Those of a client that connects to this address.
+  virtual Result<std::shared_ptr<trust::Credentials>> credentials_for(const Address& /*server*/) { return credentials(); }
   // Whether the connection needs no TLS. A client then uses none, and a listener leaves the choice to the client.
   virtual bool is_plain(int /*socket*/, trust::Side /*side*/) { return false; }
   // The fix if a node and its caller have different authorities. Empty: the usual one.

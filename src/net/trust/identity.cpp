@@ -11,12 +11,13 @@ std::string_view to_string(Role role) {
     case Role::kCaller: return "caller";
     case Role::kNode: return "node";
     case Role::kIssuer: return "issuer";
+    case Role::kSite: return "site";
   }
   return "unknown";
 }
 
 std::optional<Role> parse_role(std::string_view text) {
-  for (const Role role : {Role::kObserver, Role::kCaller, Role::kNode, Role::kIssuer})
+  for (const Role role : {Role::kObserver, Role::kCaller, Role::kNode, Role::kIssuer, Role::kSite})
     if (text == to_string(role)) return role;
   return std::nullopt;
 }

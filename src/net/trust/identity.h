@@ -14,8 +14,9 @@ enum class Role : std::uint8_t {
   kCaller,    // also deploys models, sends requests and starts streams
   kNode,      // also accepts connections, and forwards on behalf of callers
   kIssuer,    // `tideline trust serve`; nodes accept nothing from it
+  kSite,      // has joined a server: runs its own requests on a node, and reaches nothing through it
 };
-// "observer", "caller", "node", "issuer"
+// "observer", "caller", "node", "issuer", "site"
 std::string_view to_string(Role role);
 std::optional<Role> parse_role(std::string_view text);
 

@@ -41,6 +41,16 @@ Result<bool> is_open_to_observers(wire::FrameType type, std::span<const std::byt
   }
 }
 
+// A site runs its own models here. It forwards nothing, and has no streams, training workers or private inference.
+// READ_STREAMS carries its fleet's term, and shows it no stream.
+bool is_open_to_sites(wire::FrameType type) {
+  using enum wire::FrameType;
+  constexpr std::array kOpen{kPing,        kGoodbye,    kSession,      kWatchStatus, kGetStatus,      kReserve,
+                             kHasSegments, kPutSegment, kOfferPieces,  kFetchModel,  kInstallProgram, kUninstall,
+                             kRun,         kGetAnswer,  kMeasureModel, kGetProfile,  kReadStreams};
+  return std::ranges::count(kOpen, type) > 0;
+}
+
 // "INSTALL", "FORWARD of INSTALL", "PING with data".
 std::string describe_message(const Frame& frame) {
   const auto name = [](wire::FrameType type) {
@@ -88,6 +98,8 @@ Status may_connect(const trust::Identity& peer) {
 Result<Principal> principal_of(const trust::Identity* peer, const wire::Hello& hello) {
   if (peer == nullptr) return hello.message.empty() ? Principal{} : parse_on_behalf_of(hello.message);
   TIDELINE_CHECK_OK(may_connect(*peer));
+  // Its coordinator and its gateway share the certificate. What their HELLOs claim holds only within that site.
+  if (peer->role == trust::Role::kSite) return Principal{peer->name, peer->role};
   const bool claims_node = hello.role == wire::Role::kNode;
   if ((claims_node || !hello.message.empty()) && peer->role != trust::Role::kNode)
     return denied(fmt::format("forwarding needs role node; the certificate has role {}", trust::to_string(peer->role)));
@@ -99,7 +111,8 @@ Result<Principal> principal_of(const trust::Identity* peer, const wire::Hello& h
 }
 
 Principal as_known_to(const NodeOptions& node, Principal principal) {
-  if (node.access.credentials || principal.role == trust::Role::kObserver) return principal;
+  if (node.access.credentials || principal.role == trust::Role::kObserver || principal.role == trust::Role::kSite)
+    return principal;
   if (!principal.is_authenticated()) {
     // This account calls other machines directly under the name that it has joined with, and sessions must match.
     if (const auto joined = account::joined_identity()) return {.role = joined->role, .alias = joined->name};
@@ -119,6 +132,7 @@ Status may_use_sources(const NodeOptions& node, const trust::Identity* peer, con
   if (hello.role == wire::Role::kNode && hello.name == node.name)
     return denied(
         fmt::format("the cameras, sensors and sinks of node '{}' need a direct connection from their owner", node.name));
+  if (principal.role == trust::Role::kSite) return denied("a site may not use the cameras, sensors and sinks of its server");
   for (const std::string& name : {principal.name, peer != nullptr ? peer->name : std::string()})
     if (!owns_sources(node, name))
       return with_fix(denied(fmt::format("'{}' does not own the cameras, sensors and sinks of node '{}'", name, node.name)),
@@ -128,6 +142,7 @@ Status may_use_sources(const NodeOptions& node, const trust::Identity* peer, con
 
 Status authorise(const Principal& principal, const Frame& frame) {
   if (principal.role == trust::Role::kCaller || principal.role == trust::Role::kNode) return {};
+  if (principal.role == trust::Role::kSite && is_open_to_sites(frame.header.type)) return {};
   if (principal.role == trust::Role::kObserver && frame.header.payload_bytes == 0) {
     TIDELINE_TRY(const bool is_open, is_open_to_observers(frame.header.type, frame.meta));
     if (is_open) return {};

@@ -78,6 +78,43 @@ TEST_F(Authorisation, AnObserverReadsStatusOnly) {
   EXPECT_TRUE(raw.ask<wire::Pong>(2, wire::Ping{}));
 }
 
+TEST_F(Authorisation, ASiteReachesNothingThroughItsServer) {
+  Transport& north = as("north", Role::kSite);
+  ClusterClient client(north, cluster_);
+  EXPECT_TRUE(fails_with(deploy(client, plan()), kDenied, ""));
+  RawCaller raw = connect(north, 0);
+  const auto is_refused = [&](const auto& message) {
+    return fails_with(raw.ask<wire::NodeStatus>(1, message), kDenied, "role site");
+  };
+  EXPECT_TRUE(is_refused(forward_of({hop(1)}, wire::GetStatus{})));
+  EXPECT_TRUE(is_refused(wire::HireWorkers{0, 1, "npy:data"}));
+  EXPECT_TRUE(is_refused(wire::EndStream{}));
+  wire::ProgramStage onward;
+  onward.inputs = onward.outputs = {"x"};
+  onward.calls = true;
+  onward.next = 1;
+  onward.next_node = hop(1).node;
+  onward.next_address = hop(1).address;
+  EXPECT_TRUE(fails_with(raw.ask<wire::ProgramInstalled>(2, wire::InstallProgram{1, {onward}}), kDenied, "no other node"));
+}
+
+TEST_F(Authorisation, ASiteActsOnlyAsItselfAndSeesNoCounters) {
+  const trust::Identity north{.name = "north", .role = Role::kSite};
+  wire::Hello hello;
+  hello.role = wire::Role::kNode;
+  hello.name = "gateway";
+  for (const char* claim : {"site south", "caller coordinator", ""}) {
+    hello.message = claim;
+    EXPECT_EQ(principal_of(&north, hello).value().on_behalf_of(), "site north");
+  }
+  EXPECT_FALSE(may_use_sources({.owners = {"north"}}, &north, {}, {"north", Role::kSite}));
+  RawCaller south = connect(as("south", Role::kSite), 0), alice = connect(as("alice"), 0);
+  ASSERT_TRUE(upload(south, "segment"));
+  EXPECT_EQ(alice.ask<wire::NodeStatus>(1, wire::GetStatus{}).value().segments_stored, 1U);
+  const wire::NodeStatus seen = connect(as("north", Role::kSite), 0).ask<wire::NodeStatus>(1, wire::GetStatus{}).value();
+  EXPECT_EQ(seen.segments_stored + seen.connections, 0U);
+}
+
 TEST(Permissions, EveryOtherMessageNeedsRoleCaller) {
   using wire::FrameType;
   for (std::uint16_t number = 0; number < 256; ++number) {

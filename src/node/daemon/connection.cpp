@@ -137,7 +137,9 @@ Status NodeConnection::greet() {
   TIDELINE_TRY(hello_, channel_.await_hello(deadline));
   heard(std::chrono::steady_clock::now());
   wire::Hello ours{.name = core_.options.name};
-  if (core_.options.streams != nullptr) ours.capabilities |= wire::kCapStreams;
+  const trust::Identity* const peer = channel_.connection().identity();
+  const bool is_site = peer != nullptr && peer->role == trust::Role::kSite;
+  if (core_.options.streams != nullptr && !is_site) ours.capabilities |= wire::kCapStreams;
   if (core_.options.is_dealer) ours.capabilities |= wire::kCapDealer;
   if (refusal_) return channel_.welcome(ours, hello_, &*refusal_, deadline_in(kFarewell));
   auto caller = join_caller();
@@ -224,25 +226,27 @@ wire::NodeStatus NodeConnection::status() const {
   status.uptime_ms = nanoseconds(Clock::now() - core_.started_at) / 1'000'000;
   status.memory_bytes = resident_bytes();
   status.memory_limit_bytes = core_.options.memory_bytes;
+  status.draining = core_.draining;
+  status.load_ppm = static_cast<std::uint32_t>(1e6 * std::clamp(core_.slot.load(), 0.0, 1.0));
+  if (core_.options.memory) status.memory_max_bytes = core_.options.memory->limit();
+  status.workers = static_cast<std::uint32_t>(core_.options.workers);
+  status.reserved_ppm = core_.shares.reserved_ppm();
+  add_health(core_.options, status);
+  // A site learns what its plans need. The counters would tell it what the others do.
+  if (caller_ && caller_->principal().role == trust::Role::kSite) return status;
   status.connections = core_.connections;
   status.segments_stored = static_cast<std::uint32_t>(core_.store->count());
   status.segments_loaded = static_cast<std::uint32_t>(core_.segments.count());
   status.requests_done = core_.requests_done;
   status.requests_failed = core_.requests_failed;
   status.requests_running = core_.requests_running;
-  status.draining = core_.draining;
   status.segments_dropped = core_.segments.dropped();
   status.segments_reloaded = core_.segments.reloaded();
-  status.load_ppm = static_cast<std::uint32_t>(1e6 * std::clamp(core_.slot.load(), 0.0, 1.0));
-  if (core_.options.memory) status.memory_max_bytes = core_.options.memory->limit();
   if (core_.options.streams != nullptr) {
     NodeStreams::Figures figures = core_.options.streams->figures();
     status.streams = figures.streams;
     if (figures.streams > 0) status.cameras_away = std::move(figures.away);
   }
-  status.workers = static_cast<std::uint32_t>(core_.options.workers);
-  status.reserved_ppm = core_.shares.reserved_ppm();
-  add_health(core_.options, status);
   return status;
 }
 

@@ -232,6 +232,8 @@ Status may_call(const std::vector<std::string>& allow_next, const std::string& n
 
 Result<std::shared_ptr<NextNode>> reach_next_node(NodeCore& core, const SessionOrigin& session, NextWays& ways,
                                                   const std::string& name, const std::string& address) {
+  if (session.principal.role == trust::Role::kSite)
+    return Error{ErrorCode::kPermissionDenied, "a site reaches no other node through its server"};
   if (name == core.options.name || core.callers.has_caller(session.key(), wire::Role::kNode, name))
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("the stage leads back to '{}', which the request has already passed: routing loop", name)};

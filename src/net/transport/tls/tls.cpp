@@ -29,7 +29,7 @@ class TlsTransport final : public Transport {
   Result<std::unique_ptr<Connection>> connect(const Address& address, SteadyTime deadline, const CancelToken* cancel) override {
     TIDELINE_TRY(auto socket, tcp_->connect(address, deadline, cancel));
     if (trust_->is_plain(socket->descriptor(), trust::Side::kClient)) return socket;
-    TIDELINE_TRY(auto credentials, trust_->credentials());
+    TIDELINE_TRY(auto credentials, trust_->credentials_for(address));
     auto connection =
         std::make_unique<tls::TlsConnection>(std::move(socket), std::move(credentials), trust::Side::kClient, false);
     std::optional<CancelToken::Watch> watch;
