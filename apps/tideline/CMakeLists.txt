@@ -28,7 +28,7 @@ add_executable(tideline
   inspect/cmd_inspect.cpp
   init/cmd_init.cpp init/photo_answer.cpp init/way_trials.cpp
   zoo/cmd_zoo.cpp
-  watch/cmd_watch.cpp watch/password_prompt.cpp
+  watch/cmd_watch.cpp watch/password_prompt.cpp watch/watch_sites.cpp
   research/cmd_schedule.cpp
   research/cmd_reproduce.cpp research/cmd_simulate.cpp research/cmd_simulate_cluster.cpp
   plan/cmd_plan.cpp plan/plan_command.cpp plan/plan_group.cpp
@@ -48,7 +48,7 @@ add_executable(tideline
   train/add_exit.cpp train/cmd_train.cpp
   run/cmd_run.cpp
   fleet/cmd_fleet.cpp fleet/fleet_invite.cpp fleet/fleet_page.cpp fleet/fleet_print.cpp local/fleet_run_page.cpp fleet/fleet_status.cpp
-  fleet/fleet_up.cpp fleet/task_notes.cpp
+  fleet/fleet_up.cpp fleet/site_roles.cpp fleet/task_notes.cpp
   local/local_fleet.cpp local/trial_nodes.cpp local/trial_report.cpp
   tiles/cmd_tiles.cpp tiles/tiles_report.cpp tiles/tiles_sources.cpp tiles/tiles_sources_report.cpp
   multiview/cmd_together.cpp multiview/together_cluster.cpp multiview/together_run.cpp
@@ -67,7 +67,7 @@ target_link_libraries(tideline PRIVATE
   tideline_schedule tideline_schedule_online tideline_schedule_extended tideline_schedule_measured tideline_schedule_queueing tideline_fleet tideline_tasks tideline_coordinator tideline_trial tideline_dashboard
   tideline_sim tideline_multiview tideline_reproduce tideline_report tideline_data tideline_evaluate tideline_train_exits tideline_train_job tideline_train_report tideline_train_transfer
   tideline_authority
-  tideline_hub tideline_launch tideline_site tideline_accept tideline_watch
+  tideline_hub tideline_launch tideline_site tideline_accept tideline_watch tideline_multisite
   tideline_serve tideline_sound
   tideline_frigate
   tideline_operator

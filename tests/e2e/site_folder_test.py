@@ -296,7 +296,8 @@ class Sites(Commands):
         self.stop(server)
         self.assertIn("with its --trust or --join", self.tideline("doctor", "home", "--no-links", exit_code=5).stdout)
         self.assertIn("listening", self.start(BINARY, *join).stdout.readline())
-        self.start(BINARY, *invite("far", "--address", f"127.0.0.1:{self.reserve_port()}", "--out", "far-trust"), "--store", "far")
+        self.refused("have this site join it", "fleet", "invite", "home", "far", "--out", "far-trust")
+        self.start(BINARY, *invite("far", "--address", f"127.0.0.1:{self.reserve_port()}"), "--store", "far", stdin=token())
         self.logged(watch, r"(added node 'far')[\s\S]*reloaded.*far")
         self.assertIn("# mine", (self.folder / "home/cluster.yaml").read_text())
 
@@ -447,13 +448,11 @@ class Sites(Commands):
             with contextlib.closing(sqlite3.connect(self.folder / "home/trust/authority/ledger.sqlite")) as ledger:
                 return ledger.execute("SELECT count(*) FROM certificates WHERE name = 'server' AND revoked IS NULL").fetchone()[0]
 
-        invite("--out", "first")
-        invite("--out", "second")
-        self.assertEqual((self.folder / "second/revoked.pem").read_text(),
-                         (self.folder / "home/trust/authority/revoked.pem").read_text())
+        first = invite("--listen", issuer)
+        self.logged(watch, "(invited nodes join)")
+        join(first, 0)
         self.assertEqual(valid_certificates(), 1)
         replaced, token = invite("--listen", issuer), invite("--listen", issuer)
-        self.logged(watch, "(invited nodes join)")
         join(replaced, 6)
         join(token, 0)
         self.assertEqual(valid_certificates(), 1)
@@ -465,9 +464,9 @@ class Sites(Commands):
         self.stop(watch)
         issuer, invited = f"127.0.0.1:{self.reserve_port()}", self.folder / "home/trust/invited"
 
-        def invite(name, *options):
+        def invite(name):
             return self.tideline("fleet", "invite", "home", name, "--address", f"127.0.0.1:{self.reserve_port()}",
-                                 *(options or ("--listen", issuer)), "-o", "json").json()["token"]
+                                 "--listen", issuer, "-o", "json").json()["token"]
 
         def join(token, exit_code):
             (self.folder / "token").write_text(token)
@@ -482,9 +481,8 @@ class Sites(Commands):
                 return ledger.execute(statement).fetchall()
 
         kept, deleted = invite("kept"), invite("deleted")
-        invite("old", "--out", "old-trust")
-        for name in ("deleted", "old"):
-            (invited / f"{name}.txt").unlink()
+        self.tideline("trust issue home/trust/authority old --role node --out old-trust")
+        (invited / "deleted.txt").unlink()
         # Times of tokens are whole seconds.
         time.sleep(1.1)
         manual = self.tideline("trust", "token", "home/trust/authority", "manual", "--role", "node",
@@ -502,7 +500,7 @@ class Sites(Commands):
         join(deleted, 6)
 
         first, revoked = invite("guest"), invite("revoked")
-        invite("far", "--out", "far-trust")
+        join(invite("far"), 0)
         self.tideline("trust", "revoke", "home/trust/authority", "revoked")
         for name in ("guest", "far", "kept"):
             (invited / f"{name}.txt").unlink()

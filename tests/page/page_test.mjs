@@ -402,6 +402,39 @@ async function adviseSlowCameras(page) {
 }
 
 /** One of five pumps is in alert and a camera is offline: the page opens with both. Uses the files of showVisits(). */
+/** A server's overview on a phone, from stored reports. Uses the files of writeFleet(). */
+async function showSites(browser) {
+  const run = (...words) => execFileSync(binary, words, { cwd: folder, stdio: 'pipe' });
+  const creating = start('watch', 'lenet5.onnx', '--config', 'digits.yaml', '--site', 'hq', '--dashboard', '127.0.0.1:0');
+  await creating.says(/page at/);
+  creating.child.kill('SIGINT');
+  await creating.ended;
+  for (const name of ['east', 'north', 'south']) run('fleet', 'invite', 'hq', name, '--gateway', '--listen', '127.0.0.1:7410');
+  const report = { run: 'a', program: '2.0.0+5817abc6', model: 'shop 695e75', cameras: 2, cameras_up: 2, month_bytes: 3.1e9 };
+  const sites = {
+    east: { seen_ms: Date.now(), report: { ...report, budget_bytes: 5e9 } },
+    north: { seen_ms: Date.now(), report: { ...report, model: kNasty, cameras_up: 1, problem: kNasty + 'x'.repeat(200) } },
+    south: { seen_ms: Date.now() - 840_000, down_ms: 1, report },
+  };
+  writeFileSync(join(folder, 'hq/sites/reports.json'), JSON.stringify({ version: 1, sites }));
+  const up = start('watch', '--site', 'hq');
+  const page = await browser.newPage({ viewport: { width: 360, height: 740 }, hasTouch: true });
+  page.setDefaultTimeout(kPatience);
+  await page.goto((await up.says(/page at (\S+)/))[1]);
+  await page.locator('#sites > .alert:first-child', { hasText: /down\s*south.*min ago/s }).waitFor();
+  await page.locator('#sites > :nth-child(2) .reason', { hasText: `1 of 2 cameras do not run; ${kNasty}` }).waitFor();
+  await page.locator('#sites > :nth-child(3)', { hasText: '3.1 GB of 5 GB' }).waitFor();
+  assert.equal(await page.locator('#sites img').count(), 0);
+  await findsNothingSerious(page, 'sites on a phone');
+  run('watch', 'lenet5.onnx', '--site', 'hq', '--first', 'south');
+  await page.locator('#rollout', { hasText: 'waits for south' }).waitFor();
+  run('fleet', 'remove', 'hq', 'south');
+  await page.locator('#sites-count', { hasText: 'of 2 sites' }).waitFor();
+  await page.close();
+  up.child.kill('SIGINT');
+  assert.equal((await up.ended).code, 0);
+}
+
 async function runSite(browser) {
   execFileSync(binary, ['zoo', 'series-forecaster', '--fields', '1', '--length', '4', '-o', 'pump.onnx'], { cwd: folder });
   writeFileSync(
@@ -631,6 +664,7 @@ async function test() {
     await showVisits(browser, nodes.gw2.address);
     await showUnderAPath(browser);
     await runSite(browser);
+    await showSites(browser);
     await acceptOnAPhone(browser);
   } finally {
     await browser.close();

@@ -482,7 +482,7 @@ class Observer:
         watch.process.send_signal(signal.SIGINT)
         self.seen["watch --site"] = {f"exit {watch.process.wait(TIMEOUT_S)}",
                                      *(f"file {path.name}" for path in (self.folder / "plant").iterdir())}
-        self.commands([(f"fleet invite plant far --address {self.address('invited')} --out far-trust", JSON)])
+        self.commands([(f"fleet invite plant far --listen {self.address('invited')}", JSON)])
 
     def chat_service(self, site):
         """Returns its URL."""

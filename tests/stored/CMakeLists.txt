@@ -4,6 +4,7 @@ tideline_test(stored_test SOURCES stored_test.cpp
                       tideline_platform tideline_profile tideline_schedule tideline_schedule_extended tideline_schedule_online
                       tideline_schedule_queueing tideline_api tideline_streams tideline_train_job tideline_train_run
                       nlohmann_json::nlohmann_json)
+tideline_test(stored_sites_test SOURCES sites_sample_test.cpp DEPENDS tideline_multisite)
 tideline_python_test(stored_exits_test exits_test.py LABEL compat TRAINING_CLASSES Checkpoint)
 tideline_python_test(stored_labels_test labels_test.py LABEL compat)
 tideline_python_test(stored_mqtt_spool_test mqtt_spool_sample_test.py LABEL compat PROPERTIES RESOURCE_LOCK stored_mqtt_spool)

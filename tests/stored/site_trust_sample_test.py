@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Today's programs run site-trust-1 with its certificates and invitations (README.md). `--write FOLDER` writes such a sample."""
+"""Today's programs run site-trust-1 with its certificates and invitations (README.md).
+
+With release 1.0.0, `--write FOLDER` writes such a sample.
+"""
 import json
 import os
 import pathlib
@@ -118,7 +121,7 @@ class StoredSiteTrust(release_test.Case):
         site = self.open_site(600)
         # It adds `guest` and `remote`, whose files the site lacks.
         shutil.copyfile(SAMPLE.parent / "ledger-1-invitations.sqlite", site.folder / "home/trust/authority/ledger.sqlite")
-        site.run("fleet", "invite", "home", "next", "--address", f"{HOST}:27437", "--out", "next-trust")
+        site.run("fleet", "invite", "home", "next", "--address", f"{HOST}:27437")
         shown = site.json("trust", "show", "home/trust/authority", "--all")
         revoked = {each["name"] for each in shown["certificates"] + shown["tokens"] if each["state"] == "revoked"}
         self.assertEqual(revoked, {"gone", "guest", "remote"})

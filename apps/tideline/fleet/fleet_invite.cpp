@@ -6,18 +6,17 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "control/coordinator/control.h"
 #include "control/site/folder.h"
 #include "control/site/invitations.h"
-#include "core/base/limits.h"
+#include "control/site/roster.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
-#include "core/platform/local_socket.h"
 #include "net/access/account_invitation.h"
 #include "net/authority/issuer_address.h"
 #include "options/model_options.h"
 #include "options/site_options.h"
+#include "site_change.h"
 
 namespace tideline::app {
 namespace {
@@ -25,21 +24,9 @@ namespace {
 struct InviteArguments {
   std::string first;  // a site, or else the node's name
   site::InviteRequest request;
+  std::string out;
+  bool is_gateway = false;
 };
-
-// Applies the new address or budget of a member to the site, if that runs.
-Status reload_moved(const Context& context, const std::string& folder, const std::string& fleet_file) {
-  // A reload may have to profile a model.
-  constexpr std::chrono::minutes kReloadTimeout{10};
-  if (!site::is_running(folder)) return {};
-  std::error_code unknown;
-  const fleet::ControlRequest request{.command = fleet::ControlCommand::kReload,
-                                      .file = std::filesystem::absolute(fleet_file, unknown).string()};
-  const auto line = ask_local(fleet_file + ".sock", fleet::write_control(request), limits::kControlAnswerBytesMax,
-                              deadline_in(kReloadTimeout), context.interrupted);
-  const auto reply = line ? fleet::parse_answer(*line) : line;
-  return reply ? Status() : with_context(reply.error(), "the cluster file has been changed, but the site has not reloaded it");
-}
 
 void print_invitation(const Context& context, const InviteArguments& arguments, const site::Invited& invited) {
   if (context.output == Output::kJson)
@@ -47,6 +34,13 @@ void print_invitation(const Context& context, const InviteArguments& arguments, 
                                       {"command", invited.command},
                                       {"token", invited.token.empty() ? nlohmann::json() : nlohmann::json(invited.token)}}
                            .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  else if (arguments.is_gateway && invited.token.empty())
+    fmt::print("Site '{}' gets the new terms with its next report.\n", invited.name);
+  else if (arguments.is_gateway)
+    fmt::print(
+        "At the site, add its cameras to this command, as in door=rtsp://CAMERA/stream, and run it:\n\n  {}\n\n"
+        "Then paste this token, which works once, within an hour:\n\n  {}\n\n",
+        invited.command, invited.token);
   else if (invited.has_new_budget)
     fmt::print("The link to '{}' now has a monthly budget of {}.\n", invited.name, printable(arguments.request.monthly));
   else if (invited.has_moved)
@@ -54,7 +48,7 @@ void print_invitation(const Context& context, const InviteArguments& arguments, 
   else if (invited.token.empty())
     fmt::print(
         "Copy the folder {} to the new machine over a private channel, and run there:\n\n  {}\n\nIts certificate lasts a year.\n",
-        printable(arguments.request.out, 400), invited.command);
+        printable(arguments.out, 400), invited.command);
   else
     fmt::print("On the new machine, run:\n\n  {}\n\nand paste this token, which works once, within an hour:\n\n  {}\n\n",
                invited.command, invited.token);
@@ -63,16 +57,21 @@ void print_invitation(const Context& context, const InviteArguments& arguments, 
 
 Status invite_to_site(const Context& context, const InviteArguments& arguments, const std::string& folder) {
   TIDELINE_CHECK_OK(enter_site(context, folder));
-  TIDELINE_TRY(const site::Invited invited, site::invite(folder, arguments.request, context.interrupted));
-  if (invited.has_moved || invited.has_new_budget)
-    TIDELINE_CHECK_OK(reload_moved(context, folder, site::fleet_file_of(arguments.first)));
+  if (!arguments.out.empty())
+    return with_fix({ErrorCode::kInvalidArgument, "--out is not for sites"},
+                    "make that machine a server, and have this site join it (docs/start/many-sites.md)");
+  if (arguments.is_gateway && arguments.request.name.empty())
+    CLI::refuse("--gateway", "name the site behind the server's folder");
+  TIDELINE_TRY(const site::Invited invited,
+               (arguments.is_gateway ? site::invite_site : site::invite)(folder, arguments.request, context.interrupted));
+  if (invited.has_moved || invited.has_new_budget) TIDELINE_CHECK_OK(reload_running_site(context, folder));
   print_invitation(context, arguments, invited);
   if (!site::is_running(folder))
     print_note(context, "start the site too: tideline watch --site " + suggested_word(folder));
-  else if (!invited.is_member)
+  else if (!invited.is_member && !arguments.is_gateway)
     print_note(context, fmt::format("the site adds node '{}' as soon as that responds; `tideline doctor {}` checks it",
                                     invited.name, suggested_word(folder)));
-  if (invited.is_member && !invited.token.empty())
+  if (invited.is_member && !invited.token.empty() && !arguments.is_gateway)
     print_note(context,
                fmt::format("'{}' is already a member. If only this machine's address has changed, nothing needs to be run "
                            "there: running nodes follow it",
@@ -83,9 +82,9 @@ Status invite_to_site(const Context& context, const InviteArguments& arguments, 
 Status invite_to_account(const Context& context, const InviteArguments& arguments) {
   const std::string& name = arguments.first;
   const site::InviteRequest& request = arguments.request;
-  if (!request.out.empty()) {
-    TIDELINE_CHECK_OK(account::invite_by_folder(name, request.out));
-    const std::string copied = (std::filesystem::path(request.out) / "").parent_path().filename().string();
+  if (!arguments.out.empty()) {
+    TIDELINE_CHECK_OK(account::invite_by_folder(name, arguments.out));
+    const std::string copied = (std::filesystem::path(arguments.out) / "").parent_path().filename().string();
     print_invitation(
         context, arguments,
         {.name = name, .command = "tideline node --listen 0.0.0.0:7411 --trust " + suggested_word(copied), .token = {}});
@@ -103,11 +102,12 @@ Status invite_to_account(const Context& context, const InviteArguments& argument
 }
 
 Status invite_machine(const Context& context, const InviteArguments& arguments) {
+  if (!arguments.is_gateway && !arguments.request.report_period.empty()) CLI::refuse("--report-period", "it needs --gateway");
   if (const auto folder = site::folder_of(site::fleet_file_of(arguments.first)))
     return invite_to_site(context, arguments, *folder);
   const site::InviteRequest& request = arguments.request;
   const std::string& first = arguments.first;
-  const bool means_site = !request.name.empty() || !request.address.empty() || !request.monthly.empty() ||
+  const bool means_site = arguments.is_gateway || !request.name.empty() || !request.address.empty() || !request.monthly.empty() ||
                           first.find('/') != std::string::npos || first.ends_with(".yaml") || first.ends_with(".yml");
   // An unreadable site looks like none. Under `sudo -u`, the working directory is often unreadable itself, and a name is no path.
   if (const std::string why = site::access_problem(site::path_in(first, site::kSettingsFile));
@@ -129,7 +129,10 @@ void add_fleet_invite_command(CLI::App& fleet, Context& context) {
       ->required();
   add_output_option(*command, context);
   site::InviteRequest& invitation = arguments->request;
-  command->add_option("NAME", invitation.name, "With a site: name of the new node (default: server, server2, ...)");
+  command->add_option("NAME", invitation.name,
+                      "With a site: name of the new node (default: server, server2, ...), or of the new site");
+  command->add_flag("--gateway", arguments->is_gateway,
+                    "Invite another site, which then uses this one as its server and needs no open port");
   command
       ->add_option("--listen", invitation.listen,
                    "This machine's address, where nodes join and renew their certificates from now on (default port: 7410)")
@@ -137,21 +140,27 @@ void add_fleet_invite_command(CLI::App& fleet, Context& context) {
   command
       ->add_option(
           "--address", invitation.address,
-          "With a site: the node's address (default: the host that it joins from, port 7411); another one for a member moves it")
+          "With a site: the node's address (default: the host that it joins from, port 7411); another one for a member moves it. "
+          "With --gateway: where sites reach this server's node (default: the host of --listen, and the next port)")
       ->type_name("[HOST][:PORT]");
   command
-      ->add_option("--out", invitation.out, "For a machine that cannot reach this one: write its trust folder instead of a token")
+      ->add_option("--out", arguments->out,
+                   "Without a site, for a machine that cannot reach this one: write its trust folder instead of a token")
       ->type_name("FOLDER")
       ->excludes("--listen");
   command
       ->add_option("--monthly", invitation.monthly,
                    "With a site: data budget of the link to the node, such as 5GB; also changes a member's")
       ->type_name("SIZE");
+  command
+      ->add_option("--report-period", invitation.report_period,
+                   "With --gateway: time between the site's reports, 1s to 60s (default: 60s)")
+      ->type_name("DURATION");
   command->footer(
       "Examples:\n"
       "  tideline fleet invite server --listen 192.0.2.10\n"
       "  tideline fleet invite home --listen 192.0.2.10\n"
-      "  tideline fleet invite home --address server.example.org --out server-trust");
+      "  tideline fleet invite hq north --gateway --listen server.example.org --monthly 5GB");
   on_run(*command, context, [arguments, &context] { return invite_machine(context, *arguments); });
 }
 

@@ -22,7 +22,9 @@
 #include "control/launch/fleet_load.h"
 #include "control/launch/fleet_reload.h"
 #include "control/launch/fleet_update.h"
+#include "control/site/identity.h"
 #include "control/site/reception.h"
+#include "control/site/roster.h"
 #include "control/site/start_options.h"
 #include "control/watch/detector_size.h"
 #include "core/base/error_reason.h"
@@ -48,6 +50,7 @@
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/sinks/sink_summary.h"
 #include "site_change.h"
+#include "site_roles.h"
 #include "train/accept/accepted_periods.h"
 
 namespace tideline::app {
@@ -230,7 +233,8 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
                          arguments.history_file.empty() ? setup.state_file + ".visits" : arguments.history_file));
   if (page) setup.watcher = page->watcher();
   if (page) setup.dashboard = {to_string(page->address()), is_pinned};
-  site::Reception reception(host, setup.fleet.cluster_file);
+  TIDELINE_TRY(SiteRoles roles, SiteRoles::open(host, setup, page.get()));
+  site::Reception reception(host, setup.fleet.cluster_file, roles.hooks());
   const account::Upkeep upkeep(context.access());
   const auto transport = make_node_transport(context.access());
   TIDELINE_TRY(const auto coordinator,
@@ -264,6 +268,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     return request.command == fleet::ControlCommand::kReload ? reloader->reload(request)
                                                              : coordinator->answer(fleet::write_control(request));
   });
+  TIDELINE_TRY(auto following, roles.follow_server(*coordinator, *reloader));
   std::list<PendingReload> reloads;
   const auto reload_file = [&](const fleet::ControlRequest& request) {
     if (arguments.is_temporary || !host.folder()) return reloader->reload(request);
@@ -271,6 +276,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   };
   const auto answer = [&](std::string_view line) {
     const auto request = fleet::parse_control(line);
+    if (request && request->command == fleet::ControlCommand::kStatus) return roles.complete_status(coordinator->answer(line));
     return request && request->command == fleet::ControlCommand::kReload ? reload_file(*request) : coordinator->answer(line);
   };
   // Commands are answered from here on. Tasks may need much longer, for example to upload a model.
@@ -292,7 +298,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
     }
     if (progress.restarts) {
       progress.restart_lock.emplace(announce_restart(host.folder().value_or("")));
-      log(LogLevel::kInfo, "the site starts again, for new options of its dashboard or its node");
+      log(LogLevel::kInfo, "the site starts again, for new options of its dashboard, its node or its server");
       // One round takes the reply, and the next sends it.
       for (int round = 0; round < 2; ++round) listener->serve(kServePeriod, answer);
       return {};
@@ -304,6 +310,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
       return {};
     }
     report_news(host.supervise(context.interrupted), page.get());
+    report_news(roles.update(*coordinator), page.get());
     if (reception.take_change()) {
       (void)reloader->reload({.file = arguments.file});
       const auto view = coordinator->view();
@@ -330,6 +337,7 @@ Status up(Context& context, UpArguments arguments, site::Host& host, const Fleet
   }
   if (is_ended_by_hand()) coordinator->take_down();
   if (!owner) return {};
+  following.reset();
   editing.reset();
   reloader.reset();
   (void)coordinator->stop();
@@ -349,6 +357,7 @@ Status keep_up(Context& context, UpArguments arguments, const FleetOwner& owner 
     context.credentials = own_credentials;
     context.open_to = arguments.page.open_to;
     TIDELINE_TRY(const auto host, open_host(context, arguments.file));
+    if (host->folder() && !arguments.is_temporary) TIDELINE_CHECK_OK(site::claim_identity(*host->folder()));
     host->keep_node_in_folder();
     if (arguments.is_temporary) host->ignore_running_node();
     progress.has_started = progress.restarts = false;
@@ -387,10 +396,12 @@ Status status(Context& context, const UpArguments& arguments) {
   TIDELINE_TRY(UpJson json, ask(context, arguments, {.command = fleet::ControlCommand::kStatus}));
   if (const auto folder = site::folder_of(arguments.file))
     json["accepted"] = UpJson::parse(accepted::periods_json(*folder).dump(-1, ' ', true, UpJson::error_handler_t::replace));
-  if (context.output == Output::kJson)
+  if (context.output == Output::kJson) {
     fmt::print("{}\n", json.dump());
-  else
-    print_status(json);
+    return {};
+  }
+  print_site_roles(json);
+  print_status(json);
   return {};
 }
 
@@ -526,7 +537,10 @@ Status remove_task(Context& context, const UpArguments& arguments) {
                    .sensor = arguments.name.substr(slash + 1)},
                   printable(said, 400));
   if (const auto folder = site::folder_of(arguments.file)) {
-    TIDELINE_TRY(const bool is_removed, remove_site_task(context, *folder, arguments.name, socket_of(arguments)));
+    TIDELINE_TRY(bool is_removed, remove_site_task(context, *folder, arguments.name, socket_of(arguments)));
+    if (!is_removed) {
+      TIDELINE_TRY(is_removed, site::remove_site(*folder, arguments.name, context.interrupted));
+    }
     if (is_removed) {
       fmt::print("{}\n", context.output == Output::kJson ? UpJson{{"removed", arguments.name}}.dump() : said);
       return {};
@@ -693,8 +707,11 @@ void add_fleet_up_commands(CLI::App& fleet_command, Context& context) {
   on_run(*submit_command, context, [arguments, &context] { return submit(context, *arguments); });
 
   CLI::App* remove_command =
-      add("remove", "Stop a task and release its capacity; of a site folder, also delete it from the file");
-  remove_command->add_option("NAME", arguments->name, "Task name, or TASK/SENSOR to forget a retired sensor")->required();
+      add("remove",
+          "Stop a task and release its capacity; of a site folder, also delete it from the file. On a server, revoke a site");
+  remove_command
+      ->add_option("NAME", arguments->name, "A task, a site that was invited, or TASK/SENSOR to forget a retired sensor")
+      ->required();
   remove_command->footer("Example:\n  tideline fleet remove site/fleet.yaml gate");
   on_run(*remove_command, context, [arguments, &context] { return remove_task(context, *arguments); });
 

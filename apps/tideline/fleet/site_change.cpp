@@ -112,6 +112,19 @@ Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, co
   return with_context(cause, "the change is checked and saved, but the site has not confirmed that it runs it");
 }
 
+Status reload_running_site(const Context& context, const std::string& folder) {
+  if (!site::is_running(folder)) return {};
+  const std::string file = site::path_in(folder, site::kFleetFile);
+  const std::string request = fleet::write_control({.command = fleet::ControlCommand::kReload, .file = site::edited_file(file)});
+  const auto line =
+      ask_local(file + ".sock", request, limits::kControlAnswerBytesMax, deadline_in(kEditReloadTimeout), context.interrupted);
+  const auto reply = line ? fleet::parse_answer(*line) : line;
+  if (!reply) return with_context(reply.error(), "the site's files have been changed, but it has not reloaded them");
+  // It may be starting again.
+  TIDELINE_CHECK_OK(begin_site_edit(context, folder));
+  return {};
+}
+
 Result<std::optional<fleet::DashboardView>> running_dashboard(const Context& context, const std::string& folder) {
   TIDELINE_TRY(const std::string reply, ask_site(context, folder));
   const nlohmann::json dashboard = nlohmann::json::parse(reply).value("dashboard", nlohmann::json());

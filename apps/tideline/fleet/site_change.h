@@ -30,6 +30,9 @@ Result<std::unique_ptr<site::FolderEdit>> begin_site_edit(const Context& context
 Result<bool> commit_site_edit(const Context& context, site::FolderEdit& edit, const watch::EditCheck& check,
                               const std::string& socket);
 
+// Has the site apply its changed files, if it runs.
+Status reload_running_site(const Context& context, const std::string& folder);
+
 // Removes the task from the fleet file of a site. False, without a change, if it has no entry of its own there.
 Result<bool> remove_site_task(const Context& context, const std::string& folder, const std::string& task,
                               const std::string& socket);

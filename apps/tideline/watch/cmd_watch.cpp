@@ -56,6 +56,7 @@
 #include "runtime/sound/sound_input.h"
 #include "train/accept/accepted_periods.h"
 #include "watch/password_prompt.h"
+#include "watch/watch_sites.h"
 
 namespace tideline::app {
 namespace {
@@ -84,6 +85,8 @@ struct WatchArguments {
   PageArguments page;
   FleetPlanArguments plan;
   watch::HandedFiles handed;
+  SitesArguments sites;
+  bool has_acted = false;  // on the options of `sites`, so that a running site need not change any further
 
   const std::string& lasting_folder() const { return site.empty() ? save : site; }
 };
@@ -423,10 +426,11 @@ Status save_site(const Context& context, const WatchArguments& arguments, const 
   std::error_code ignored;
   std::filesystem::copy(site::path_in(folder, answers::kSiteIdFile), site::path_in(draft, answers::kSiteIdFile), ignored);
   std::filesystem::copy(site::path_in(draft, site::kCameraKeysFolder), site::path_in(folder, site::kCameraKeysFolder), ignored);
-  if (arguments.site.empty() || !site.task.cluster.empty()) return {};
+  if (arguments.site.empty() || !site.task.cluster.empty() || site.sources.empty()) return {};
   // Without them the model is measured again.
   std::filesystem::copy(profiles_folder(site::path_in(draft, site::kClusterFile)),
                         profiles_folder(site::path_in(folder, site::kClusterFile)), ignored);
+  if (!arguments.sites.join.empty()) return {};
   print_note(context,
              fmt::format("to add a machine: tideline fleet invite {} --listen ADDRESS_OF_THIS_MACHINE", suggested_word(folder)));
   return {};
@@ -520,6 +524,51 @@ Status run_site(Context& context, const WatchArguments& arguments, std::unique_p
   return run_until_ended(context, owned, std::move(edit));
 }
 
+Status save_with_dashboard(const Context& context, const WatchArguments& arguments, const watch::Site& site,
+                           const std::string& draft) {
+  TIDELINE_CHECK_OK(save_site(context, arguments, site, draft));
+  site::Texts dashboard = options_to_store(arguments.page);
+  // With --save, the dashboard's address and login concern this run only.
+  if (arguments.site.empty()) std::erase_if(dashboard, [](const auto& option) { return !option.first.starts_with("history"); });
+  TIDELINE_TRY(const auto options,
+               amend_site(context, arguments.lasting_folder(), {.dashboard = dashboard, .phone = site.phone}));
+  TIDELINE_CHECK_OK(try_dashboard(context, *options, arguments.page));
+  return options->commit();
+}
+
+// A version is a model with its model.yaml. Each site has its own options.
+void refuse_task_options(const WatchArguments& arguments) {
+  const auto is_of_tasks = [](const auto& given) { return given.first->feature != Feature::kEvents; };
+  if (std::ranges::any_of(arguments.task.texts, is_of_tasks) || !arguments.task.zones.empty() ||
+      !arguments.task.cluster.empty() || arguments.has_rate || !arguments.task.then.model.empty() || !arguments.classes.empty() ||
+      arguments.reports_changes || arguments.pauses)
+    CLI::refuse("SOURCE", "a model without a source is for the sites of a server, and these set the options of tasks themselves");
+}
+
+// A site without a source, for other sites to join.
+Status start_new_server(Context& context, const WatchArguments& arguments) {
+  refuse_task_options(arguments);
+  if (!arguments.unset.empty() || context.credentials) CLI::refuse("--site", "a new server takes neither --unset nor --trust");
+  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
+  TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
+  TIDELINE_CHECK_OK(watch::check_unused(arguments.site, site));
+  site.node = server_node_name(arguments.site);
+  site.pace.deadline = std::chrono::seconds(1);
+  if (site.config.empty()) {
+    TIDELINE_TRY(site.files[watch::kConfigFile], inferred_config(context, site, ""));
+  }
+  TIDELINE_CHECK_OK(authority::make_private_folder(arguments.site));
+  TIDELINE_CHECK_OK(roll_out(context, {}, arguments.site, {site.model, site.config},
+                             [&] { return Result<std::string>(site.files.at(watch::kConfigFile)); }));
+  TIDELINE_TRY(const TempFolder draft, TempFolder::make("tideline-watch"));
+  TIDELINE_CHECK_OK(save_with_dashboard(context, arguments, site, draft.path()));
+  print_note(context,
+             fmt::format("without a source it is a server; to add a site: tideline fleet invite {} NAME --gateway --listen "
+                         "ADDRESS_OF_THIS_MACHINE",
+                         suggested_word(arguments.site)));
+  return run_site(context, arguments, nullptr);
+}
+
 // Measures a new site in a temporary folder, and runs it there unless it is for --site.
 Status start_new_site(Context& context, const WatchArguments& arguments) {
   if (!arguments.unset.empty()) CLI::refuse("--unset", "it needs the --site of an existing site");
@@ -551,15 +600,7 @@ Status start_new_site(Context& context, const WatchArguments& arguments) {
       site.task.cluster.empty() ? ": this machine sustains no more" : ": the nodes and links sustain no more";
   print_note(context, pace_text(site.pace) + (is_slower ? limit : ""));
   if (is_slower && site.pace.is_elastic) site.pace.rate_hz = arguments.max_rate_hz;
-  if (!lasting.empty()) {
-    TIDELINE_CHECK_OK(save_site(context, arguments, site, draft));
-    site::Texts dashboard = options_to_store(arguments.page);
-    // With --save, the dashboard's address and login concern this run only.
-    if (arguments.site.empty()) std::erase_if(dashboard, [](const auto& option) { return !option.first.starts_with("history"); });
-    TIDELINE_TRY(const auto options, amend_site(context, lasting, {.dashboard = dashboard, .phone = site.phone}));
-    TIDELINE_CHECK_OK(try_dashboard(context, *options, arguments.page));
-    TIDELINE_CHECK_OK(options->commit());
-  }
+  if (!lasting.empty()) TIDELINE_CHECK_OK(save_with_dashboard(context, arguments, site, draft));
   if (!arguments.site.empty()) {
     temporary.reset();
     return run_site(context, arguments, nullptr);
@@ -682,7 +723,7 @@ Status change_site(Context& context, WatchArguments arguments) {
   } else if (site::is_running(folder)) {
     TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
     // It is repeated to see the address again.
-    if (arguments.opens_to_phone) return {};
+    if (arguments.opens_to_phone || arguments.has_acted) return {};
     TIDELINE_CHECK_OK(check_coordinator_version(context, folder));
     return Error{ErrorCode::kOverloaded,
                  fmt::format("the site is already running, with these settings; `tideline fleet down {}` stops it",
@@ -700,6 +741,10 @@ Status restore_previous(Context& context, const WatchArguments& arguments) {
   if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site(context, arguments.site));
   if (arguments.site.empty() || !site::is_site(arguments.site))
     CLI::refuse("--previous", "it needs the --site of an existing site");
+  if (is_server(arguments.site)) {
+    TIDELINE_CHECK_OK(roll_back(context, arguments.site));
+    return site::is_running(arguments.site) ? Status() : run_site(context, arguments, nullptr);
+  }
   TIDELINE_TRY(auto edit, begin_site_edit(context, arguments.site));
   TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
   camera::remember_keys_in(site::path_in(arguments.site, site::kCameraKeysFolder));
@@ -788,6 +833,42 @@ Status accept_camera_key(const Context& context, const WatchArguments& arguments
   return {};
 }
 
+// On a server, a model without a source or a task is for its sites. It leaves `arguments` with the rest of the command line.
+Status apply_rollout_options(const Context& context, WatchArguments& arguments) {
+  const bool is_for_sites = !arguments.site.empty() && is_server(arguments.site) && arguments.sources.empty();
+  if (!is_for_sites && arguments.sites.is_about_rollout())
+    CLI::refuse("--site", "--first, --trial and --confirm need the folder of a server, and no source");
+  if (!is_for_sites ||
+      (!may_hold_model(arguments.model) && !arguments.model.starts_with("hf:") && !arguments.sites.is_about_rollout()))
+    return {};
+  refuse_task_options(arguments);
+  watch::Site site{.config = absolute_path_of(std::exchange(arguments.config, ""))};
+  if (!arguments.model.empty()) TIDELINE_CHECK_OK(set_first_model(context, std::exchange(arguments.model, ""), site));
+  TIDELINE_TRY(arguments.has_acted, roll_out(context, arguments.sites, arguments.site, {site.model, site.config},
+                                             [&] { return inferred_config(context, site, ""); }));
+  return {};
+}
+
+// In the same way for --identity, --join and --unset join.
+Status apply_membership_options(const Context& context, WatchArguments& arguments) {
+  const SitesArguments& sites = arguments.sites;
+  if (arguments.site.empty() && !(sites.identity + sites.join).empty()) CLI::refuse("--site", "--identity and --join need it");
+  if (sites.join.empty() && !sites.token_file.empty()) CLI::refuse("--token-file", "it needs --join");
+  TIDELINE_CHECK_OK(settle_identity(context, arguments.sites, arguments.site));
+  if (!arguments.site.empty() && site::is_site(arguments.site) && std::erase(arguments.unset, "join") > 0) {
+    TIDELINE_CHECK_OK(leave_site_server(context, arguments.site));
+    arguments.has_acted = true;
+  }
+  if (arguments.sites.join.empty()) return {};
+  // The token works only once.
+  if (!site::is_site(arguments.site) && arguments.sources.empty()) CLI::refuse("SOURCE", "name the cameras of the new site");
+  const bool wants_model = arguments.model.empty() && arguments.config.empty() && arguments.detector_size.empty();
+  TIDELINE_TRY(const multisite::HeldVersion held, join_site_to_server(context, arguments.sites, arguments.site, wants_model));
+  if (!held.id.empty()) std::tie(arguments.model, arguments.config) = std::pair(held.file, held.config);
+  arguments.has_acted = true;
+  return {};
+}
+
 Status run_watch(Context& context, WatchArguments arguments) {
   TIDELINE_CHECK_OK(ask_for_passwords(context, arguments));
   if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site_with_files(context, arguments));
@@ -795,10 +876,14 @@ Status run_watch(Context& context, WatchArguments arguments) {
     arguments.sources.insert(arguments.sources.begin(), std::exchange(arguments.model, ""));
   if (wanted_detector_size(arguments).width > 0 && !has_resizable_detector(arguments))
     CLI::refuse("--detector-size", "it is for the default detector, without a model, --config or --limit");
+  TIDELINE_CHECK_OK(apply_membership_options(context, arguments));
+  TIDELINE_CHECK_OK(apply_rollout_options(context, arguments));
   if (!arguments.site.empty() && site::is_site(arguments.site)) return change_site(context, std::move(arguments));
   if (!arguments.site.empty() && site::has(arguments.site, site::kFleetFile))
     return Error{ErrorCode::kInvalidArgument, fmt::format("{0} has a fleet, but is no site: run it with `tideline fleet up {0}`",
                                                           suggested_word(arguments.site))};
+  if (arguments.sources.empty() && !arguments.site.empty() && !arguments.model.empty())
+    return start_new_server(context, arguments);
   if (arguments.sources.empty())
     CLI::refuse("SOURCE", arguments.site.empty() ? "name a camera, a file or a broker, or resume a site with --site DIR"
                                                  : fmt::format("there is no site in {} yet; name a source to create it",
@@ -853,7 +938,8 @@ void add_watch_command(CLI::App& app, Context& context) {
                   "Trust the changed TLS key of a camera of the site. The status and the log show its fingerprint")
       ->type_name("SHA256");
   command.add_flag("--previous", arguments->restores_previous,
-                   "Return to the model version that the site's last update has replaced, with its settings");
+                   "Return to the model version that the site's last update has replaced, with its settings. On a server, "
+                   "return all its sites");
   command.add_option("--config", arguments->config, "model.yaml (default: NAME.yaml beside NAME.onnx, or else inferred)")
       ->type_name("FILE");
   command
@@ -893,6 +979,7 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.add_flag(
       "--phone", arguments->opens_to_phone,
       "Open the site's dashboard to the local network, with HTTPS and a login that it prints. --unset phone closes it");
+  add_sites_options(command, arguments->sites);
   add_page_option(command, arguments->page);
   add_seconds_option(command, "--profile-time", arguments->plan.profile_seconds, 3600,
                      "Approximate time of the background profiling");
@@ -902,11 +989,12 @@ void add_watch_command(CLI::App& app, Context& context) {
       "  tideline watch door=rtsp://192.0.2.31/stream --site home --changes --home-assistant 192.0.2.40\n"
       "  tideline watch door --site home --max-loss 3%\n"
       "  tideline watch --site home\n"
+      "  tideline watch shop_v2.onnx --site hq --first north\n"
       "  tideline watch yolov8n.onnx clip.mp4 --events -\n"
       "  tideline watch pump mqtt://192.0.2.40/plant/+/pump --site plant");
   on_run(command, context, [&context, &command, arguments] {
     // As from an unset shell variable.
-    for (const char* flag : {"--site", "--home-assistant", "--accept", "--accept-key", "--detector-size"})
+    for (const char* flag : {"--site", "--home-assistant", "--accept", "--accept-key", "--detector-size", "--join", "--first"})
       if (command.given_values(flag) == std::vector<std::string>{""}) CLI::refuse(flag, "the value is empty");
     if (const std::string why = site::access_problem(site::path_in(arguments->site, site::kSettingsFile));
         !arguments->site.empty() && !why.empty())
@@ -920,8 +1008,9 @@ void add_watch_command(CLI::App& app, Context& context) {
     const std::array others{accepts_key, restores, !arguments->accept.empty()};
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
                     std::ssize(arguments->unset) + std::ranges::count(others, true) != 1;
-    for (const char* flag : {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate",
-                             "--device", "--detector-size", "--pause", "--classes", "--phone"})
+    for (const char* flag :
+         {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate", "--device",
+          "--detector-size", "--pause", "--classes", "--phone", "--join", "--identity", "--first", "--trial", "--confirm"})
       has_more = has_more || command.get_option(flag)->count() > 0;
     if (restores && has_more) CLI::refuse("--previous", "make other changes in another command");
     if (restores) return restore_previous(context, *arguments);

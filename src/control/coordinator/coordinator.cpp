@@ -201,6 +201,8 @@ std::vector<std::string> Coordinator::take_news() {
   return news;
 }
 
+EventPublisher& Coordinator::publisher() const { return parts_->io.publisher(); }
+
 std::shared_ptr<const FleetView> Coordinator::view() const { return parts_->status.view(); }
 
 }  // namespace tideline::fleet

@@ -61,6 +61,7 @@ class Coordinator {
   // Returns what has changed since the last call, as lines for the user.
   std::vector<std::string> take_news();
   std::shared_ptr<const FleetView> view() const;
+  EventPublisher& publisher() const;
 
   // Runs one round of probes and decisions. Without `deploys`, deployments stay in progress.
   // REQUIRES: setup.is_stepped, and only one thread calls it.

@@ -1,6 +1,6 @@
 # One page for a site. Its files are part of the program, so that nothing is looked for when it runs.
 set(page_files index.html page.css page.js state.js dom.js map.js tasks.js answers.js events.js sinks.js visits.js
-               commands.js monthly.js advice.js sensors.js views.js zones.js what_if.js icon.svg)
+               commands.js monthly.js advice.js sensors.js sites.js views.js zones.js what_if.js icon.svg)
 list(TRANSFORM page_files PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/files/" OUTPUT_VARIABLE page_paths)
 string(REPLACE ";" " " page_names "${page_files}")
 set(page_source "${CMAKE_CURRENT_BINARY_DIR}/page_files.cpp")

@@ -21,7 +21,6 @@
 #include "core/platform/host.h"
 #include "core/platform/wall_time.h"
 #include "net/http/form.h"
-#include "net/metrics/exposition.h"
 
 namespace tideline::page {
 namespace {
@@ -121,6 +120,11 @@ void SitePage::set_cluster(Cluster cluster) {
   site_.cluster = std::move(cluster);
 }
 
+void SitePage::extend(Extension extension) {
+  const std::lock_guard lock(mutex_);
+  extension_ = std::move(extension);
+}
+
 void SitePage::tell(const std::vector<std::string>& events) {
   const std::lock_guard lock(mutex_);
   for (const std::string& text : events) events_.push_back({++events_told_, wall_ms(), text});
@@ -196,6 +200,7 @@ nlohmann::json SitePage::state_now() {
   if (auto sensors = sensors_->summary(std::chrono::steady_clock::now()); !sensors.is_null())
     state["sensors"] = std::move(sensors);
   if (!security_.open_to.empty()) state["open_to"] = to_strings(security_.open_to);
+  if (extension_.state) state.update(extension_.state());
   if (editor_) state["editable"] = true;
   if (view->site && site::is_site(view->site->folder)) {
     state["commands"] = true;
@@ -304,9 +309,12 @@ Response SitePage::answer_known(const http::Request& request) {
 Response SitePage::scrape() {
   std::unique_lock lock(mutex_);
   const auto view = view_ ? view_() : last_view_;
+  const auto add_more = extension_.metrics;
   lock.unlock();
   if (!view) return refuse(503, "the fleet is starting; retry shortly");
-  return {.type = metrics::kContentType, .body = fleet_metrics(*view)};
+  metrics::Exposition more;
+  if (add_more) add_more(more);
+  return {.type = metrics::kContentType, .body = fleet_metrics(*view) + more.text()};
 }
 
 Response SitePage::follow() {

@@ -37,6 +37,7 @@
 #include "control/dashboard/what_if.h"
 #include "core/base/result.h"
 #include "net/http/server.h"
+#include "net/metrics/exposition.h"
 
 namespace tideline::page {
 
@@ -65,6 +66,12 @@ class SitePage {
   // The page can edit `file` until the result is destroyed, which ends an edit in progress.
   [[nodiscard]] std::shared_ptr<void> allow_edits(std::string file, PageEditor::Ask ask, PageEditor::Accept accept);
   void read_accepted_with(AcceptedList::Read read) { accepted_.read_with(std::move(read)); }
+  // Further keys of the state, and further metrics. Both are called on any thread.
+  struct Extension {
+    std::function<nlohmann::json()> state = nullptr;
+    std::function<void(metrics::Exposition&)> metrics = nullptr;
+  };
+  void extend(Extension extension);
 
   struct Source {
     std::function<std::shared_ptr<const fleet::FleetView>()> view;  // from any thread
@@ -111,6 +118,7 @@ class SitePage {
   std::shared_ptr<const fleet::FleetView> last_view_;              // for scrapes during a reload
   std::shared_ptr<WhatIf> what_if_;
   std::shared_ptr<PageEditor> editor_;  // null: the page is read-only
+  Extension extension_;
   Past past_;
   std::deque<PageEvent> events_;
   std::uint64_t events_told_ = 0;

@@ -22,6 +22,12 @@ inline constexpr const char* kTrustFolder = "trust";
 inline constexpr const char* kAuthorityFolder = "trust/authority";
 inline constexpr const char* kCoordinatorTrust = "trust/coordinator";
 inline constexpr const char* kNodeTrust = "trust/node";
+// Of a site that has joined a server (net/access/node_access.h).
+inline constexpr const char* kUplinkTrust = "trust/uplink";
+// Of a server: its sites, their reports, and the model versions for them.
+inline constexpr const char* kSitesFolder = "sites";
+// The own node of a site that was created with a source.
+inline constexpr const char* kGatewayName = "gateway";
 // The store and the log of the node that the coordinator starts.
 inline constexpr const char* kNodeFolder = "node";
 // Stands in the cluster file for the node that the coordinator starts, which takes any free port.

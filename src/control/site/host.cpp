@@ -7,9 +7,12 @@
 
 #include "control/local/local_cluster.h"
 #include "control/site/folder_edit.h"
+#include "control/site/roster.h"
 #include "core/base/address.h"
 #include "core/base/backoff.h"
 #include "core/base/error_reason.h"
+#include "core/base/hash.h"
+#include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/name.h"
 #include "core/platform/files.h"
@@ -20,6 +23,7 @@
 #include "net/access/node_access.h"
 #include "net/authority/renewer.h"
 #include "net/health/survey.h"
+#include "net/trust/credentials.h"
 #include "planning/cost/node_speeds.h"
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/camera/known_keys.h"
@@ -32,6 +36,10 @@ constexpr std::uintmax_t kNodeLogBytesMax = 500'000;
 constexpr std::chrono::seconds kNodeLogCheckPeriod{10};
 // A node that has run this long is restarted at once.
 constexpr std::chrono::minutes kNodeStableTime{1};
+
+// On a server's node, so that no site can use it up. The first is enough for 30 cameras.
+constexpr const char* kSiteConnectionsMax = "128";
+constexpr const char* kSiteStoreBytesMax = "4GB";
 
 // The node appends to the file, and so continues at its new end.
 void limit_node_log(const std::string& file) {
@@ -50,6 +58,12 @@ Result<bool> is_listening(const Node& node, const CancelToken& cancel) {
   if (reply) return reply->status.name == node.name;
   if (Error error = survey.error(alone, 0); error.reason == ErrorReason::kOtherVersion) return error;
   return false;
+}
+
+// Changes when the site joins or leaves a server, and not with a renewal.
+std::string uplink_mark(const std::string& folder) {
+  const auto key = read_file(path_in(path_in(folder, kUplinkTrust), trust::kKeyFile), limits::kYamlFileBytesMax);
+  return key ? sha256(*key).hex() : "";
 }
 
 }  // namespace
@@ -81,6 +95,9 @@ Result<std::unique_ptr<Host>> Host::open(const std::string& fleet_file, std::sha
   if (!folder) return host;
   TIDELINE_TRY(host->settings_, read_settings(*folder));
   TIDELINE_CHECK_OK(host->read_variables());
+  TIDELINE_TRY(const Roster roster, read_roster(*folder));
+  host->listen_ = roster.listen;
+  host->uplink_ = uplink_mark(*folder);
   camera::remember_keys_in(path_in(*folder, kCameraKeysFolder));
   if (host->credentials_) {
     host->settings_.own_node.clear();
@@ -116,8 +133,12 @@ Status Host::start(Node node, const CancelToken& cancel) {
     folder = child->temporary->path();
   }
   child->log_file = path_in(folder, file_name_of_node(node.name) + ".log");
-  const LocalOptions options{
+  LocalOptions options{
       .store_folder = folder, .emulation = LinkEmulation::kNone, .log_folder = folder, .cameras = {}, .trust = node_trust_};
+  if (!child->temporary && !listen_.empty() && !node_trust_.empty()) {
+    TIDELINE_TRY(options.listen, parse_address(listen_));
+    options.words = {"--identity-connections", kSiteConnectionsMax, "--identity-store-bytes", kSiteStoreBytesMax};
+  }
   TIDELINE_TRY(child->process, LocalCluster::start({.nodes = {std::move(node)}, .links = {}}, options, cancel));
   child_ = std::move(child);
   return {};
@@ -182,6 +203,8 @@ bool Host::needs_restart() const {
   if (!folder_) return false;
   const auto settings = read_settings(*folder_);
   if (settings && (settings->dashboard != settings_.dashboard || settings->records_all_visits != settings_.records_all_visits))
+    return true;
+  if (const auto roster = read_roster(*folder_); (roster && roster->listen != listen_) || uplink_mark(*folder_) != uplink_)
     return true;
   const auto cluster = load_cluster(path_in(*folder_, kClusterFile));
   const Node* const wanted = cluster ? own_node_in(*cluster, settings_) : nullptr;

@@ -49,7 +49,8 @@ class Host {
   // Starts the own node again if it has exited, with a back-off. Call it regularly, on the thread of the first load_fleet().
   // Returns lines for the log.
   std::vector<std::string> supervise(const CancelToken& cancel);
-  // Whether the site's files now differ in what a reload cannot change: the dashboard, or the device of the own node.
+  // Whether the site's files now differ in what a reload cannot change: the dashboard, the device or address of the own node,
+  // or the server that it has joined.
   bool needs_restart() const;
 
   const std::string& fleet_file() const { return fleet_file_; }
@@ -73,6 +74,8 @@ class Host {
   Texts secrets_;
   std::shared_ptr<trust::Credentials> credentials_;
   std::string node_trust_;
+  std::string listen_;  // as in Roster
+  std::string uplink_;  // uplink_mark()
   bool may_use_running_node_ = true;
   bool keeps_node_in_folder_ = false;
   bool uses_running_node_ = false;

@@ -8,6 +8,7 @@
 #include "control/site/host.h"
 #include "control/site/invitation_ledger.h"
 #include "control/site/members.h"
+#include "control/site/roster.h"
 #include "core/base/error_reason.h"
 #include "core/base/limits.h"
 #include "core/base/name.h"
@@ -15,7 +16,6 @@
 #include "core/platform/command_folder.h"
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
-#include "core/yaml_edit/yaml_edit.h"
 #include "net/authority/authority.h"
 #include "net/authority/issuer_address.h"
 #include "net/authority/succession.h"
@@ -68,15 +68,13 @@ Result<Address> node_address(const Cluster& cluster, const std::string& name, co
   return address;
 }
 
-std::string node_command(const Address& node, const std::optional<Address>& issuer, const std::string& out) {
-  const Address& near = node.host.empty() && issuer ? *issuer : node;
+std::string node_command(const Address& node, const Address& issuer) {
+  const Address& near = node.host.empty() ? issuer : node;
   const std::string any = near.host.find(':') == std::string::npos ? "0.0.0.0" : "::";
   const auto word = [](const std::string& text) { return is_name(text.substr(0, text.rfind(':'))) ? text : shell_word(text); };
   const std::string start = "tideline node --listen " + word(to_string(Address{is_loopback(near) ? near.host : any, node.port})) +
                             " --fetch-models hub";
-  if (!issuer)
-    return fmt::format("{} --trust {}", start, word((std::filesystem::path(out) / "").parent_path().filename().string()));
-  return fmt::format("{} --join {} --token-file -", start, authority::issuer_word(*issuer));
+  return fmt::format("{} --join {} --token-file -", start, authority::issuer_word(issuer));
 }
 
 Status move_invited(const std::string& folder, const std::string& cluster_file, const Node& member, const Address& address,
@@ -113,29 +111,6 @@ Result<Bytes> invited_budget(const std::string& folder, fleet::Fleet fleet, cons
   return *bytes;
 }
 
-// The parsed cluster has its links in another order than the file.
-Result<std::size_t> position_of_link(const std::string& text, const std::string& file, const std::string& from,
-                                     const std::string& to) {
-  TIDELINE_TRY(const YamlNode root, parse_yaml(text, file));
-  TIDELINE_TRY(YamlMap cluster, root.map());
-  TIDELINE_TRY(const std::vector<YamlNode> links, cluster.required("links").list());
-  for (std::size_t i = 0; i < links.size(); ++i) {
-    TIDELINE_TRY(YamlMap link, links[i].map());
-    TIDELINE_TRY(const std::string near, link.required("from").text());
-    TIDELINE_TRY(const std::string far, link.required("to").text());
-    if (near == from && far == to) return i;
-  }
-  return Error{ErrorCode::kInvalidArgument, fmt::format("--monthly: the cluster file has no link from '{}' to '{}'", from, to)};
-}
-
-Status set_member_budget(const std::string& file, const std::string& own_node, const std::string& name, Bytes bytes) {
-  TIDELINE_TRY(std::string text, read_file(file, limits::kYamlFileBytesMax));
-  TIDELINE_TRY(const std::size_t position, position_of_link(text, file, own_node, name));
-  TIDELINE_TRY(text, edit_yaml(text, file, {"links", std::to_string(position), "monthly"}, monthly_text(bytes)));
-  TIDELINE_CHECK_OK(parse_cluster(text, file));
-  return write_private_file(file, text);
-}
-
 void remove_invitation(const std::string& folder, const std::string& name) {
   std::error_code ignored;
   std::filesystem::remove(path_in(path_in(folder, kInvitedFolder), name + ".txt"), ignored);
@@ -153,20 +128,25 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request, 
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("'{}' cannot name the new node: expected {}, other than {} and coordinator", printable(name),
                              kNameRule, settings.own_node)};
+  TIDELINE_TRY(const Roster roster, read_roster(folder));
+  if (roster.sites.contains(name))
+    return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is a site of this server: add --gateway", name)};
   const std::size_t index = node_index(cluster, name);
   const bool is_member = index < cluster.nodes.size();
   TIDELINE_TRY(const Bytes monthly_bytes, invited_budget(folder, fleet, settings.own_node, name, request.monthly));
   if (is_member && monthly_bytes > 0) {
-    if (!request.listen.empty() || !request.out.empty() || !request.address.empty())
+    if (!request.listen.empty() || !request.address.empty())
       return Error{ErrorCode::kInvalidArgument, fmt::format("'{}' is a member: change its budget with --monthly alone", name)};
-    TIDELINE_CHECK_OK(set_member_budget(fleet.cluster_file, settings.own_node, name, monthly_bytes));
+    TIDELINE_TRY(std::string text, read_file(fleet.cluster_file, limits::kYamlFileBytesMax));
+    TIDELINE_TRY(text, with_member_budget(text, fleet.cluster_file, settings.own_node, name, monthly_bytes));
+    TIDELINE_CHECK_OK(write_private_file(fleet.cluster_file, text));
     return Invited{.name = name, .command = {}, .token = {}, .is_member = true, .has_new_budget = true};
   }
   if (is_member) {
     const Node& member = cluster.nodes[index];
     TIDELINE_TRY(const Address address, node_address(cluster, name, request.address, false));
     if (address != Address{member.host, member.port}) {
-      if (!request.listen.empty() || !request.out.empty())
+      if (!request.listen.empty())
         return Error{ErrorCode::kInvalidArgument,
                      fmt::format("the cluster file has '{}' at {}: move it with --address alone, or choose another name", name,
                                  to_string(Address{member.host, member.port}))};
@@ -174,32 +154,20 @@ Result<Invited> invite(const std::string& folder, const InviteRequest& request, 
       return Invited{.name = name, .command = {}, .token = {}, .is_member = true, .has_moved = true};
     }
   }
-  std::optional<Address> issuer;
-  if (request.out.empty()) {
-    TIDELINE_TRY(issuer, authority::choose_issuer(path_in(folder, kTrustFolder), request.listen));
-  }
-  TIDELINE_TRY(const Address address, node_address(cluster, name, request.address, issuer && is_loopback(*issuer)));
-  if (!issuer && address.host.empty())
-    return Error{ErrorCode::kInvalidArgument, "--out needs --address with the host name or IP address of the new machine"};
+  TIDELINE_TRY(const Address issuer, authority::choose_issuer(path_in(folder, kTrustFolder), request.listen));
+  TIDELINE_TRY(const Address address, node_address(cluster, name, request.address, is_loopback(issuer)));
 
   TIDELINE_CHECK_OK(create_trust(folder, settings.own_node));
   TIDELINE_TRY(const auto authority, authority::Authority::open(path_in(folder, kAuthorityFolder)));
-  Invited invited{.name = name, .command = node_command(address, issuer, request.out), .token = {}, .is_member = is_member};
+  Invited invited{.name = name, .command = node_command(address, issuer), .token = {}, .is_member = is_member};
   // The new file must not revive an earlier invitation of this name.
   TIDELINE_CHECK_OK(revoke_withdrawn(folder, fleet.cluster_file));
-  std::string credential;
-  if (issuer) {
-    TIDELINE_TRY(const auto token, authority::invite_by_token(authority, name));
-    invited.token = format_token(token);
-    credential = sha256(token.secret).hex();
-  } else {
-    TIDELINE_TRY(const trust::Identity issued, authority::invite_by_folder(authority, name, request.out));
-    credential = issued.serial;
-  }
+  TIDELINE_TRY(const auto token, authority::invite_by_token(authority, name));
+  invited.token = format_token(token);
   TIDELINE_TRY(const auto lock, authority::FolderLock::take(path_in(folder, kTrustFolder)));
-  if (issuer) TIDELINE_CHECK_OK(authority::write_issuer(path_in(folder, kTrustFolder), issuer));
+  TIDELINE_CHECK_OK(authority::write_issuer(path_in(folder, kTrustFolder), issuer));
   if (is_member) return invited;
-  TIDELINE_CHECK_OK(bind_to_invitation(folder, name, credential));
+  TIDELINE_CHECK_OK(bind_to_invitation(folder, name, sha256(token.secret).hex()));
   TIDELINE_CHECK_OK(store_invitation(folder, {name, address, monthly_bytes}));
   return invited;
 }

@@ -21,19 +21,19 @@ struct Invitation {
 };
 
 struct InviteRequest {
-  std::string name = {};     // empty: server, server2, ...
-  std::string listen = {};   // HOST[:PORT] of the issuer; empty: as for the previous invitation
-  std::string address = {};  // [HOST][:PORT] of the node
-  std::string out = {};      // a trust folder to write, in place of a token
-  std::string monthly = {};  // the data budget of the node's link, as a size
+  std::string name = {};           // empty: server, server2, ...
+  std::string listen = {};         // HOST[:PORT] of the issuer; empty: as for the previous invitation
+  std::string address = {};        // [HOST][:PORT] of the node
+  std::string monthly = {};        // the data budget of the node's link, as a size
+  std::string report_period = {};  // only of a site (roster.h)
 };
 
 struct Invited {
   std::string name;
   std::string command;  // to run on the new machine; empty after a move
-  std::string token;    // empty with InviteRequest::out, and after a move
+  std::string token;    // the same
   bool is_member = false;
-  bool has_moved = false;       // the cluster file has the member's new address; a running site needs a reload
+  bool has_moved = false;       // a node has a new address; a running site needs a reload
   bool has_new_budget = false;  // the same for the budget of a member's link
 };
 

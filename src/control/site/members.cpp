@@ -1,5 +1,8 @@
 #include "control/site/members.h"
 
+#include <algorithm>
+#include <map>
+
 #include <fmt/format.h>
 
 #include "control/site/yaml_lists.h"
@@ -13,6 +16,7 @@
 #include "net/authority/signing.h"
 #include "net/health/survey.h"
 #include "planning/cluster/cluster.h"
+#include "planning/cluster/monthly_budget.h"
 
 namespace tideline::site {
 namespace {
@@ -30,7 +34,48 @@ Status authenticate_node(const std::shared_ptr<trust::Credentials>& credentials,
   return survey.nodes.front().reply ? Status() : survey.error(alone, 0);
 }
 
+// Of the entries of `list` that have all these values. The parsed cluster has its links in another order than the file.
+Result<std::vector<std::size_t>> positions_in(const std::string& text, const std::string& file, std::string_view list,
+                                              const std::map<std::string, std::string>& values) {
+  TIDELINE_TRY(const YamlNode root, parse_yaml(text, file));
+  TIDELINE_TRY(YamlMap cluster, root.map());
+  const auto entries = cluster.optional(list).list();
+  std::vector<std::size_t> positions;
+  for (std::size_t i = 0; entries && i < entries->size(); ++i) {
+    TIDELINE_TRY(YamlMap entry, (*entries)[i].map());
+    const auto has_value = [&](const auto& wanted) {
+      const auto value = entry.optional(wanted.first).text();
+      return value && *value == wanted.second;
+    };
+    if (std::ranges::all_of(values, has_value)) positions.push_back(i);
+  }
+  return positions;
+}
+
 }  // namespace
+
+Result<std::string> with_member_budget(const std::string& text, const std::string& file, const std::string& own_node,
+                                       const std::string& name, Bytes bytes) {
+  TIDELINE_TRY(const auto links, positions_in(text, file, "links", {{"from", own_node}, {"to", name}}));
+  if (links.empty())
+    return Error{ErrorCode::kInvalidArgument,
+                 fmt::format("--monthly: the cluster file has no link from '{}' to '{}'", own_node, name)};
+  TIDELINE_TRY(std::string edited, edit_yaml(text, file, {"links", std::to_string(links.front()), "monthly"},
+                                             bytes > 0 ? std::optional(monthly_text(bytes)) : std::nullopt));
+  TIDELINE_CHECK_OK(parse_cluster(edited, file));
+  return edited;
+}
+
+Result<std::string> without_member(std::string text, const std::string& file, const std::string& name) {
+  for (const auto& [list, key] : {std::pair{"links", "from"}, {"links", "to"}, {"nodes", "name"}}) {
+    TIDELINE_TRY(auto positions, positions_in(text, file, list, {{key, name}}));
+    for (; !positions.empty(); positions.pop_back()) {
+      TIDELINE_TRY(text, remove_entry(text, list, positions.back()));
+    }
+  }
+  TIDELINE_CHECK_OK(parse_cluster(text, file));
+  return text;
+}
 
 Status check_member(const std::string& cluster_file, const trust::Identity& holder) {
   if (holder.role != trust::Role::kNode) return {};

@@ -7,6 +7,7 @@
 #include "core/base/address.h"
 #include "core/base/cancel.h"
 #include "core/base/result.h"
+#include "core/base/units.h"
 #include "net/trust/identity.h"
 
 namespace tideline::trust {
@@ -14,6 +15,12 @@ class Credentials;
 }
 
 namespace tideline::site {
+
+// The text of a cluster file, with another budget on the link between these nodes; 0: none. `file` is for errors.
+Result<std::string> with_member_budget(const std::string& text, const std::string& file, const std::string& own_node,
+                                       const std::string& name, Bytes bytes);
+// The same without that node and its links.
+Result<std::string> without_member(std::string text, const std::string& file, const std::string& name);
 
 // kUnauthenticated for a node that the cluster file lacks. That file does not list the other roles, so they pass.
 Status check_member(const std::string& cluster_file, const trust::Identity& holder);

@@ -14,7 +14,6 @@
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
 #include "net/access/node_access.h"
-#include "net/authority/issuer.h"
 #include "net/client/link_speed.h"
 #include "net/transport/transport.h"
 #include "planning/cluster/monthly_budget.h"
@@ -48,8 +47,8 @@ void record_host(const std::string& folder, const std::string& name, const std::
 
 }  // namespace
 
-Reception::Reception(const Host& host, std::string cluster_file)
-    : host_(host), folder_(host.folder().value_or("")), cluster_file_(std::move(cluster_file)) {
+Reception::Reception(const Host& host, std::string cluster_file, authority::IssuerHooks of_sites)
+    : host_(host), folder_(host.folder().value_or("")), cluster_file_(std::move(cluster_file)), of_sites_(std::move(of_sites)) {
   if (folder_.empty() || !host.credentials() || host.own_node() == nullptr) return;
   const bool is_started = pool_.post([this] {
     for (std::chrono::seconds pause{0}; !stop_.wait_for(pause); pause = kReceptionPeriod)
@@ -139,7 +138,9 @@ Status Reception::follow_issuer_address() {
       .on_join = [this](const trust::Identity& joined, const std::string& peer) { record_host(folder_, joined.name, peer); },
       .on_refresh = [this](const trust::Identity& holder, const std::string& peer) { see(holder, peer); },
       .check_member = [this](const trust::Identity& holder) { return check_member(cluster_file_, holder); },
-      .has_one_node_per_name = true};
+      .has_one_node_per_name = true,
+      .on_report = of_sites_.on_report,
+      .on_download = of_sites_.on_download};
   TIDELINE_TRY(issuer_, authority::RunningIssuer::start(std::move(authority), *address, hooks));
   log(LogLevel::kInfo, "invited nodes join and renew their certificates at " + to_string(*address));
   return {};

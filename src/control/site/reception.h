@@ -13,18 +13,15 @@
 #include "core/base/backoff.h"
 #include "core/base/mutex.h"
 #include "core/platform/thread_pool.h"
-#include "net/trust/identity.h"
-
-namespace tideline::authority {
-class RunningIssuer;
-}
+#include "net/authority/issuer.h"
 
 namespace tideline::site {
 
 class Reception {
  public:
   // Does nothing unless the host has a site with certificates, and has started its node. `host` must outlive it.
-  Reception(const Host& host, std::string cluster_file);
+  // `of_sites`: the hooks of a server, of which it takes those for the role site.
+  Reception(const Host& host, std::string cluster_file, authority::IssuerHooks of_sites = {});
   ~Reception();
   Reception(const Reception&) = delete;
   Reception& operator=(const Reception&) = delete;
@@ -55,6 +52,7 @@ class Reception {
   const Host& host_;
   const std::string folder_;
   const std::string cluster_file_;
+  const authority::IssuerHooks of_sites_;
   const CancelToken stop_;
   std::atomic<bool> has_changed_ = false;
   Mutex sightings_mutex_;

@@ -270,7 +270,7 @@ std::string cluster_yaml(const Site& site, const std::string& address) {
       "version: 2\n"
       "nodes:\n"
       "  - {{name: {}, tier: edge, address: {}{}}}\n",
-      kNodeName, yaml_text(address), site.device.empty() ? "" : ", device: " + yaml_text(site.device));
+      site.node, yaml_text(address), site.device.empty() ? "" : ", device: " + yaml_text(site.device));
 }
 
 std::string secret_comment(const Secret& secret) {
@@ -284,7 +284,7 @@ std::string fleet_yaml(const Site& site) {
   text += fmt::format("version: 1\ncluster: {}\nmodels:\n",
                       site.task.cluster.empty() ? site::kClusterFile : yaml_text(site.task.cluster));
   text += model_yaml(site.model_entry, site.model, site.config.empty() ? kConfigFile : site.config,
-                     site.has_images ? kSampleFile : "");
+                     site.has_images && !site.sources.empty() ? kSampleFile : "");
   if (const TaskSpec::Second& then = site.task.then; !then.model.empty())
     text += model_yaml(site.second_entry, then.model, then.config);
   if (!site.sinks.empty()) text += "events:\n";
@@ -293,7 +293,7 @@ std::string fleet_yaml(const Site& site) {
     if (asks_for_every_result(site, i)) entry.insert(entry.size() - 1, ", changes: false");
     text += fmt::format("  - {}\n", entry);
   }
-  text += "tasks:\n";
+  text += site.sources.empty() ? "tasks: []\n" : "tasks:\n";
   for (const Source& source : site.sources) text += task_yaml(site, source, site.sources.size() > 1);
   return text;
 }

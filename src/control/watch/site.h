@@ -18,7 +18,7 @@
 
 namespace tideline::watch {
 
-inline constexpr const char* kNodeName = "gateway";
+inline constexpr const char* kNodeName = site::kGatewayName;
 inline constexpr const char* kConfigFile = "model.yaml";
 inline constexpr const char* kSampleFile = "sample.jpg";
 inline constexpr const char* kSecretsFolder = "secrets";

@@ -2,7 +2,7 @@
 import { byId, digits, say, set } from './dom.js';
 
 /** @param {number} bytes @returns {string} */
-function size(bytes) {
+export function size(bytes) {
   return bytes >= 1e9 ? `${Number((bytes / 1e9).toPrecision(3))} GB` : `${digits(bytes / 1e6)} MB`;
 }
 

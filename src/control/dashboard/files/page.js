@@ -6,6 +6,7 @@ import { showMap, showNumbers } from './map.js';
 import { showMonthly } from './monthly.js';
 import { showSensors } from './sensors.js';
 import { showSinks } from './sinks.js';
+import { showSites } from './sites.js';
 import { certificates, follow, isInTime } from './state.js';
 import { filterBy, showTasks } from './tasks.js';
 import { showViews } from './views.js';
@@ -44,6 +45,7 @@ const show = () => {
   showTasks(site);
   showMonthly(site);
   showSinks(site);
+  showSites(site);
   showSensors(site);
   showAnswers(site);
   showVisits(site);

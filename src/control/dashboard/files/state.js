@@ -68,9 +68,30 @@
  * @typedef {{name?: string, task: string, sensor?: string, start_ms: number, normal?: string, error?: string}} AcceptedPeriod
  * @typedef {{link: string, state: 'open' | 'held' | 'spent', budget_bytes: number, used_bytes: number, forecast_bytes: number,
  *   ends_ms: number, error?: string}} Monthly
+ * @typedef {object} JoinedSite
+ * @property {string} name
+ * @property {number} rank those with problems have the lowest
+ * @property {'invited' | 'joining' | 'up' | 'down'} state
+ * @property {number} last_contact_ms 0: never
+ * @property {string} program
+ * @property {string} model
+ * @property {string} phase
+ * @property {string} note
+ * @property {number} cameras
+ * @property {number} cameras_up
+ * @property {number} alarms
+ * @property {number} month_bytes
+ * @property {number} budget_bytes
+ * @property {string[]} problems
+ */
+
+/**
  * @typedef {object} Site
  * @property {1} version
  * @property {string} site
+ * @property {string} [site_name]
+ * @property {Record<string, JoinedSite>} [sites] of a server
+ * @property {{state: string, text: string}} [rollout]
  * @property {number} time_ms
  * @property {number} part_s
  * @property {number} [time_scale]

@@ -1,0 +1,1 @@
+../../tests/multisite/shops.py

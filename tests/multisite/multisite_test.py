@@ -1,0 +1,76 @@
+"""Two shops and their server on loopback. The decisions have unit tests in src/control/multisite; bench/sites has NAT and kills."""
+import json
+import shutil
+import signal
+import unittest
+
+from harness import Case, frozen_costs
+from shops import Shops, write_model
+
+
+class Rollout(Case):
+    def test_join_roll_out_lose_and_remove(self):
+        self.enterContext(frozen_costs())
+        self.use_folder()
+        shops = Shops(self)
+        for name, gain in ("v1", 1), ("v2", 0.99), ("blind", 0):
+            write_model(self.folder / f"{name}.onnx", gain, padding_bytes=100_000)
+        shops.start_server("v1.onnx", "--dashboard", "off")
+        shops.join("north", "--report-period", "1s", "--monthly", "5GB")
+        shops.join("south", "--report-period", "1s")
+        self.assertIn("cannot name", self.tideline("fleet invite hq hq --gateway", exit_code=3).stderr)
+        shops.wait_until_all_run("v1")
+        shops.wait("the sites lack the server", lambda: shops.rows()["north"]["budget_bytes"] == 5e9 and shops.status("south")["links"])
+        fleet = self.folder / "south/fleet.yaml"
+        free = fleet.read_text()
+        for text in free.replace("    source:", "    node: hq\n    source:"), free:
+            fleet.write_text(text)
+            self.tideline("fleet reload south")
+            shops.wait("south does not offload", lambda: any("hq" in event["nodes"] for event in shops.events("south")))
+        self.assertEqual({event["site"] for event in shops.events("north")}, {"north"})
+        self.assertNotIn("south", json.dumps(shops.status("north")))
+
+        # A silent site is one alarm, and it follows the rollouts later.
+        shops.sites["south"].stop(signal.SIGKILL)
+        (config,) = (self.folder / "north/models").glob("server-*/model.yaml")
+        self.assertIn("iou: 0.45", config.read_text())
+        config.write_text(config.read_text().replace("iou: 0.45", "iou: 0.61"))
+        (v1,) = shops.hashes("north")
+        shops.watch("blind.onnx", "--trial", "3s")
+        shops.wait("the blind model stays", lambda: shops.rollout() == "stopped" and len(shops.hashes("north")) == 3)
+        self.assertIn("found 0 of", shops.status("hq")["rollout"]["text"])
+        self.assertTrue(shops.status("north")["server"]["model"].startswith("v1 "))
+        shops.watch("v2.onnx", "--first", "north", "--trial", "3s")
+        shops.wait_until_all_run("v2")
+        self.assertTrue(all("iou: 0.61" in each.read_text() for each in (self.folder / "north/models").glob("server-*/model.yaml")))
+        shops.wait("no alarm", lambda: shops.rows()["south"]["state"] == "down")
+        self.assertEqual(next(iter(shops.rows())), "south")
+        shops.start("south", "--dashboard", "off")
+        shops.wait_until_all_run("v2")
+        self.assertEqual(shops.hashes("south")[0], v1)
+        self.assertEqual(len(shops.hashes("south")), 2)
+        self.assertEqual([alarm for alarm in sorted(shops.alarms()) if alarm[:2] != ("north", "silent")],
+                         [("north", "rollout", "start"), ("south", "silent", "end"), ("south", "silent", "start")])
+        shops.watch("--previous")
+        shops.wait_until_all_run("v1")
+        self.assertEqual(shops.hashes("south")[-1], v1)
+
+        # A removed site works alone.
+        self.tideline("fleet remove hq south")
+        self.assertEqual(list(shops.rows()), ["north"])
+        shops.wait("south is not refused", lambda: shops.status("south")["silent_nodes"] == ["hq"]
+                   and shops.status("south")["server"]["error"])
+        count = len(shops.events("south"))
+        shops.wait("south has stopped", lambda: len(shops.events("south")) > count + 2)
+
+        shops.sites["north"].stop(signal.SIGINT)
+        shutil.copytree(self.folder / "north", self.folder / "east", symlinks=True, ignore=shutil.ignore_patterns("*.sock"))
+        self.assertIn("is a copy", self.tideline("watch --site east", exit_code=3).stderr)
+        shops.start("east", "--identity", "new", "--dashboard", "off")
+        shops.wait("the copy does not run", lambda: shops.events("north")[-1]["site"].startswith("east-"))
+        self.assertEqual(shops.status("east")["links"], [])
+        self.assertFalse((self.folder / "east/trust/uplink").exists())
+
+
+if __name__ == "__main__":
+    unittest.main()
