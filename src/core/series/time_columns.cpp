@@ -25,7 +25,6 @@ constexpr std::string_view kUnixTimeNames =
     " at clock created createdat dt epoch epochtime eventtime logged loggedat measuredat receivedat recordedat sampledat"
     " sampletime sentat t tst unix unixtime unixtimestamp updated updatedat utc utctime when zeit zeitstempel ";
 
-bool is_among(const std::string& word, std::string_view words) { return words.find(" " + word + " ") != std::string_view::npos; }
 bool begins_among(const std::string& name, std::string_view words) {
   return is_among(lower_case(name.substr(0, name.find_first_of(" _(["))), words);
 }

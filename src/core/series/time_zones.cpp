@@ -92,15 +92,15 @@ std::string zone_in_name(std::string_view name) {
   for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
     end = std::min(lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz", at), text.size());
     std::string word = lower.substr(at, end - at), rest = text.substr(at, text.find_first_of(")]>", at) - at);
-    const auto is_in = [&](std::string_view words) { return words.find(" " + word + " ") != std::string_view::npos; };
     const bool is_bracketed = at > 0 && (text[at - 1] == '(' || text[at - 1] == '[');
-    if ((text[end] == '/' && is_in(kOtherZoneAreas)) || ((text[end] == '/' || text[end] == '_') && is_in(kZoneAreas)))
+    if ((text[end] == '/' && is_among(word, kOtherZoneAreas)) ||
+        ((text[end] == '/' || text[end] == '_') && is_among(word, kZoneAreas)))
       return rest.substr(0, rest.find(' '));
     if (at > 0 && word.size() <= 1 && (is_bracketed || rest.find(':') != std::string::npos) && offset_minutes(rest)) return rest;
     if (is_bracketed && ((rest.size() == word.size() && is_zone_name(rest)) || is_zone_description(rest))) return rest;
-    if (at > 0 && rest.size() == word.size() && kShortZoneWords.find(" " + rest + " ") != std::string_view::npos) return rest;
+    if (at > 0 && rest.size() == word.size() && is_among(rest, kShortZoneWords)) return rest;
     // In front of other words, "Ist" and "est" mean something else.
-    if (is_in(kZoneWords) && (at > 0 || word.size() > 4 || is_zone_name(text.substr(0, end)))) return word;
+    if (is_among(word, kZoneWords) && (at > 0 || word.size() > 4 || is_zone_name(text.substr(0, end)))) return word;
     const std::size_t found = std::min(word.find("utc"), word.find("gmt"));
     if (found == std::string::npos || word.starts_with("outc")) continue;
     // No word ends in "utc", but abbreviations such as "mgmt" end in "gmt".
@@ -119,16 +119,14 @@ std::string zone_in_name(std::string_view name) {
 std::string_view zone_in_cell(std::string_view cell) {
   const std::string_view zone = cell.substr(0, cell.find(" ("));
   if (zone.size() < 3 || zone.size() > kTimeBytesMax) return {};
-  const auto is_in = [](std::string_view words, std::string_view word) {
-    return words.find(" " + lower_case(word) + " ") != words.npos;
-  };
-  if (const std::size_t slash = zone.find('/'); slash != zone.npos)
-    return is_zone_path(zone) && (is_in(kZoneAreas, zone.substr(0, slash)) || is_in(kOtherZoneAreas, zone.substr(0, slash)))
-               ? zone
-               : "";
+  if (const std::size_t slash = zone.find('/'); slash != zone.npos) {
+    const std::string area = lower_case(zone.substr(0, slash));
+    return is_zone_path(zone) && (is_among(area, kZoneAreas) || is_among(area, kOtherZoneAreas)) ? zone : "";
+  }
   const bool is_offset_text = zone.starts_with("UTC") || zone.starts_with("GMT") || (zone.size() == 6 && zone[3] == ':');
   // WET is rather the state of a leak sensor.
-  return (is_offset_text ? offset_minutes(zone).has_value() : is_zone_name(zone) && zone != "WET" && is_in(kZoneWords, zone))
+  return (is_offset_text ? offset_minutes(zone).has_value()
+                         : is_zone_name(zone) && zone != "WET" && is_among(lower_case(zone), kZoneWords))
              ? zone
              : "";
 }

@@ -13,6 +13,9 @@
 
 namespace tideline::series {
 
+// `words` has a blank on each side of each.
+inline bool is_among(const std::string& word, std::string_view words) { return words.contains(" " + word + " "); }
+
 // Whether `time_zone` can have this value: "local", an offset, or a name such as Europe/Prague.
 bool is_time_zone(const std::string& text);
 // The zone that a name such as "time_utc" or "Time (CET)" states, which may be unclear; empty if it states none.
