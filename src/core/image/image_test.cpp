@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <fmt/format.h>
@@ -309,7 +310,7 @@ TEST(Image, DecodingStaysWithinTheMemoryLimit) {
   // It fits once another picture has gone.
   auto other = claim_memory(memory_share_bytes() / 2);
   EXPECT_EQ(decode_image(as_span(photo("china")), PixelOrder::kRgb).error().code, ErrorCode::kOverloaded);
-  other.value().reset();
+  const std::jthread ending([&] { other.value().reset(); });
   EXPECT_EQ(message(photo("china"), 1), "");
 }
 

@@ -1,17 +1,25 @@
 #include "core/platform/memory_claim.h"
 
-#include <atomic>
+#include <chrono>
 
 #include <fmt/format.h>
 
 #include "core/base/error_reason.h"
+#include "core/base/mutex.h"
 #include "core/platform/host.h"
 #include "core/platform/memory_ceiling.h"
 
 namespace tideline {
 namespace {
 
-std::atomic<Bytes> claimed_bytes{0};
+// Claims are brief. Without a wait, a flood of one model's pictures would leave none of them to another's.
+constexpr std::chrono::seconds kClaimWaitMax{3};
+
+struct Claims {
+  Mutex mutex;
+  Condition ended;
+  Bytes bytes TIDELINE_GUARDED_BY(mutex) = 0;
+} claims;
 
 }  // namespace
 
@@ -21,11 +29,21 @@ Result<MemoryClaim> claim_memory(Bytes bytes) {
   if (bytes > most)
     return Error{ErrorCode::kInvalidArgument,
                  fmt::format("needs {}, but the memory limit leaves at most {}", format_bytes(bytes), format_bytes(most))};
-  const Bytes all = claimed_bytes += bytes;
-  MemoryClaim claim(&claimed_bytes, [bytes](const void*) { claimed_bytes -= bytes; });
-  if (all <= most && fits_memory_ceiling(all)) return claim;
-  return Error{ErrorCode::kOverloaded, fmt::format("needs {}, which the memory limit does not leave now", format_bytes(bytes)),
-               ErrorReason::kMemoryLimit};
+  const auto until = std::chrono::steady_clock::now() + kClaimWaitMax;
+  {
+    MutexLock lock(claims.mutex);
+    while (claims.bytes + bytes > most || !fits_memory_ceiling(claims.bytes + bytes))
+      if (claims.bytes == 0 || !claims.ended.wait_until(lock, until))
+        return Error{ErrorCode::kOverloaded,
+                     fmt::format("needs {}, which the memory limit does not leave now", format_bytes(bytes)),
+                     ErrorReason::kMemoryLimit};
+    claims.bytes += bytes;
+  }
+  return MemoryClaim(&claims, [bytes](const void*) {
+    const MutexLock lock(claims.mutex);
+    claims.bytes -= bytes;
+    claims.ended.notify_all();
+  });
 }
 
 }  // namespace tideline

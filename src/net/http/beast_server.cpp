@@ -24,9 +24,9 @@
 #include <boost/beast/http.hpp>
 
 #include "core/base/guard.h"
-#include "core/platform/host.h"
 #include "core/platform/thread_pool.h"
 #include "net/http/admission.h"
+#include "net/http/body_memory.h"
 #include "net/http/form.h"
 #include "net/http/server.h"
 #include "net/http/server_certificate.h"
@@ -60,14 +60,12 @@ constexpr std::size_t kBufferBytesMax = 65'536;
 static_assert(limits::kHttpHeadBytesMax <= kBufferBytesMax);
 // Requests with a body leave this part of the connections to the others, such as health probes.
 constexpr std::size_t kSpareConnectionsPart = 16;
-// Bodies get this part of the process's memory, since a handler makes about two copies of one.
-constexpr std::uint64_t kBodiesMemoryPart = 4;
 
 // What all connections share.
 struct Shared {
   const ServerSettings settings;
   const Handler handler;
-  const std::uint64_t bodies_bytes_max = std::min(limits::kHttpBodiesBytesMax, memory_share_bytes() / kBodiesMemoryPart);
+  const std::uint64_t bodies_bytes_max = body_memory_bytes();
   const std::uint64_t body_bytes_max = std::min(settings.body_bytes_max, bodies_bytes_max);
   Shares shares{
       {.connections = settings.connections_max - settings.connections_max / kSpareConnectionsPart, .bytes = bodies_bytes_max}};

@@ -1,5 +1,6 @@
 #include "net/kserve/content_encoding.h"
 
+#include <algorithm>
 #include <array>
 #include <limits>
 #include <memory>
@@ -17,6 +18,7 @@ Result<std::string> decompress_body(std::string_view encoding, std::string_view 
                                     const std::function<bool(Bytes)>& take_room) {
   // Added to zlib's window bits, it selects the gzip container.
   constexpr int kGzipContainer = 16;
+  constexpr Bytes kDeflateRatioMax = 1032;
   const bool is_gzip = http::is_same_word(encoding, "gzip");
   if (!is_gzip && !http::is_same_word(encoding, "deflate"))
     return Error{ErrorCode::kUnsupported,
@@ -30,7 +32,9 @@ Result<std::string> decompress_body(std::string_view encoding, std::string_view 
   const std::unique_ptr<z_stream, decltype(&inflateEnd)> end(&stream, inflateEnd);
   stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(body.data()));
   stream.avail_in = static_cast<uInt>(body.size());
+  // Growing would copy it, which `take_room` does not count. Pages take no memory until they are written.
   std::string plain;
+  plain.reserve(std::min<Bytes>(bytes_max, kDeflateRatioMax * body.size()));
   std::array<char, 65'536> piece;
   for (int code = Z_OK; code != Z_STREAM_END || stream.avail_in > 0;) {
     // A gzip file may have several members.

@@ -1,0 +1,14 @@
+// The memory that a listener gives to request bodies. Thread-safe.
+#pragma once
+
+#include <algorithm>
+
+#include "core/base/limits.h"
+#include "core/platform/host.h"
+
+namespace tideline::http {
+
+// For all bodies together, with their decompressed forms. A handler makes about two copies of one.
+inline Bytes body_memory_bytes() { return std::min<Bytes>(limits::kHttpBodiesBytesMax, memory_share_bytes() / 4); }
+
+}  // namespace tideline::http
