@@ -42,6 +42,11 @@ class Command(StripesCase):
         self.assertEqual(sizes, sorted(sizes, reverse=True))
         self.assertLess(sizes[-1], sizes[0])
 
+    def test_six_samples_confirm_neither_a_limit_nor_full_accuracy(self):
+        report = self.compress("--method svd --set error=0.01 --input frames --samples 24 --max-loss 1% --out few.onnx", 4)
+        self.assertEqual((report["held_out_samples"], report["after"]["accuracy"], report["ok"]), (6, 1, False))
+        self.assertLess(report["variant_accuracy"], 0.9)
+
     def test_a_missed_limit_gives_exit_code_4_and_the_best_result(self):
         report = self.compress(f"--method svd --set error=0.9 {LABELLED} --max-loss 0% --report c.html --out c.onnx", 4)
         self.assertFalse(report["ok"])

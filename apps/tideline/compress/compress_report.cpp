@@ -141,6 +141,7 @@ nlohmann::json compression_json(const compression::Request& request, const Outco
           {"after", figures_json(outcome.after)},
           {"loss", outcome.loss()},
           {"loss_interval", outputs[0]["loss_interval"]},
+          {"confirmed_loss", outcome.confirmed_loss},
           {"max_loss", request.max_loss ? json(*request.max_loss) : json()},
           {"variant_accuracy", outcome.variant_accuracy},
           {"cut", cut},
@@ -215,6 +216,12 @@ std::string missed_limit_text(const compression::Request& request, const Outcome
                            ? fmt::format(", and errs by {:.0f} % of its values' standard deviation", 100 * deviation)
                            : "");
   }
+  if (outcome.loss() <= *request.max_loss)
+    return fmt::format(
+        "{} held-out samples cannot confirm --max-loss {:g}%: {} loses {:.2f} points on them, and may lose {:.2f}. Give more "
+        "samples",
+        outcome.held_out_samples, 100 * *request.max_loss, printable(out, 400), 100 * outcome.loss(),
+        100 * outcome.confirmed_loss);
   return fmt::format("no setting stays within --max-loss {:g}%; {} is the best result found, and loses {:.2f} points",
                      100 * *request.max_loss, printable(out, 400), 100 * outcome.loss());
 }
@@ -237,8 +244,12 @@ void print_compression(const Context& context, const compression::Request& reque
   if (const Result<Model> original = Model::load(request.model.model))
     fmt::print("To have the variant refused after retraining, set in the original's model.yaml:\n  {}",
                measured_weights_line(original->sha256()));
-  fmt::print("As a variant in the original's model.yaml:\n  variants: [{{name: {}, model: {}, accuracy: {:.4f}}}]\n",
-             fmt::join(names, "-"), printable(quoted, 400), outcome.variant_accuracy);
+  const bool is_quicker = outcome.cut || outcome.after.time < outcome.before.time;
+  fmt::print(
+      "As a variant{} in the original's model.yaml, with the accuracy that the samples confirm:\n  variants: [{{name: {}, model: "
+      "{}, accuracy: {:.4f}}}]\n",
+      is_quicker ? "" : " that saves memory but no time,", fmt::join(names, "-"), printable(quoted, 400),
+      outcome.variant_accuracy);
 }
 
 report::Page compression_page(const compression::Request& request, const Outcome& outcome, const std::string& out) {

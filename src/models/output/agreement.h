@@ -27,6 +27,8 @@ struct EstimatedShare {
   double low = 0;
   double high = 1;
 };
+// As a part of that interval.
+inline constexpr double kOneStandardError = 1 / 1.96;
 // The share `value` of `count` trials (Wilson, 1927). Of no trials the interval is 0 to 1.
 EstimatedShare estimate_share(double value, double count);
 
@@ -38,6 +40,9 @@ class Agreement {
   void add(std::span<const TensorView> reference, std::span<const TensorView> result);
   // `width`: of the interval, as a part of the usual one.
   EstimatedShare estimate(double width = 1) const;
+  // The agreement that the samples confirm: the lower end of an interval of one standard error. Of many options, the strongest
+  // that passes has usually been lucky. `compress` and accuracy budgets accept and offer nothing better.
+  double confirmed() const { return is_empty() ? estimate().value : estimate(kOneStandardError).low; }
   // Whether no sample has anything to compare: no box, no character, or only zeros.
   bool is_empty() const;
 

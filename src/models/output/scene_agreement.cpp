@@ -21,8 +21,6 @@ constexpr double kFallWeight = 0.5;
 constexpr double kRisesMax = 8;
 // Labels come from results, so they need a bound.
 constexpr std::size_t kJudgedClassesMax = 4096;
-// Of a 95 % interval.
-constexpr double kOneStandardError = 1 / 1.96;
 
 }  // namespace
 
@@ -149,10 +147,7 @@ std::optional<SceneAgreement::OfClass> SceneAgreement::worst_class() const {
 }
 
 bool SceneAgreement::is_within(double max_loss) const {
-  // One standard error of margin: of many options, the smallest that passes has usually been lucky.
-  const auto holds = [&](const Agreement& part) {
-    return part.samples_.empty() || part.estimate(kOneStandardError).low >= 1 - max_loss;
-  };
+  const auto holds = [&](const Agreement& part) { return part.confirmed() >= 1 - max_loss; };
   const std::optional<OfClass> worst = worst_class();
   return frames_ > 0 && std::ranges::all_of(parts_, holds) && (!worst || worst->agreement >= 1 - max_loss);
 }

@@ -7,20 +7,15 @@
 #include <numeric>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
-#include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/platform/files.h"
-#include "core/platform/linked_file.h"
 #include "models/compress/constants.h"
 #include "models/compress/layers.h"
-#include "models/compress/normalise.h"
 #include "models/compress/run/level_search.h"
+#include "models/compress/run/source_model.h"
 #include "models/load/configured.h"
 #include "models/model/onnx_file.h"
 #include "models/model/own_label.h"
-#include "models/stated/stated_model.h"
 
 namespace tideline::compression {
 namespace {
@@ -42,25 +37,6 @@ double weighted_loss(const std::vector<PartVerdict>& parts, double original_accu
     if (part.measure == Measure::kOutputs) worst = std::max(worst, part.deviation_loss * kDeviationWeight);
   }
   return worst;
-}
-
-// The file as it is, with its open dimensions and all its outputs; external data is read in.
-Result<onnx::ModelProto> read_whole(const std::string& path, Bytes& file_bytes) {
-  TIDELINE_TRY(const std::string bytes, read_file(path, limits::kModelFileBytesMax));
-  const std::string folder = std::filesystem::path(path).parent_path().string();
-  Sha256 unused;
-  TIDELINE_TRY(onnx::ModelProto model,
-               read_onnx(bytes, {.folder = folder.empty() ? "." : folder, .behind_link = folder_behind_link(path)}, unused));
-  file_bytes = std::max<Bytes>(bytes.size(), model.ByteSizeLong());
-  return model;
-}
-
-// A hub's config.json stays with the original, and changes with it.
-void store_class_names(const StatedModel& stated, onnx::ModelProto& model) {
-  if (stated.has_own_labels || stated.labels.empty()) return;
-  onnx::StringStringEntryProto& entry = *model.add_metadata_props();
-  entry.set_key("class_names");
-  entry.set_value(nlohmann::json(stated.labels).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 Status check_has_layers(const onnx::ModelProto& model, const Method& first) {
@@ -117,9 +93,7 @@ class Compression {
                    "compress judges a model by its results, which `noise` makes random: compress it without that section of "
                    "model.yaml, and add the section afterwards"};
     TIDELINE_TRY(onnx::ModelProto original, read_whole(arguments_.model, outcome_.before.file_bytes));
-    onnx::ModelProto model = original;
-    store_class_names(stated_by(outline_of(loaded.model), read_hub_files(arguments_.model)), model);
-    TIDELINE_CHECK_OK(normalise(model, *loaded.engine));
+    TIDELINE_TRY(onnx::ModelProto model, prepared_for_methods(original, loaded, arguments_.model));
     TIDELINE_TRY(teacher_, finish(model));
     TIDELINE_CHECK_OK(check_has_layers(model, *request_.recipe.front().method));
     TIDELINE_TRY(samples_, read_samples(loaded, request_.sources, control_));
@@ -147,7 +121,7 @@ class Compression {
                  judge_->times(std::array{&std::as_const(original), &std::as_const(model)}, control_));
     outcome_.before = {outcome_.before.file_bytes, flops_of(loaded), times[0], judge_->original_accuracy()};
     outcome_.after = {outcome_.onnx.size(), flops_of(result), times[1], outcome_.after.accuracy};
-    const double kept = outcome_.loss() > 0 ? outcome_.after.accuracy / outcome_.before.accuracy : 1;
+    const double kept = std::clamp(1 - outcome_.confirmed_loss / std::max(outcome_.before.accuracy, kLossRounding), 0.0, 1.0);
     outcome_.variant_accuracy = loaded.accuracy.value_or(1) * kept;
     outcome_.is_usable = request_.max_loss ? outcome_.is_within_limit : may_be_usable(loaded);
     note_uncertainty();
@@ -234,7 +208,7 @@ class Compression {
     if (on_trial_) on_trial_(outcome_.trials.back());
     const double original = judge_->original_accuracy();
     const double loss = request_.max_loss ? original - verdict.accuracy : weighted_loss(verdict.parts, original);
-    bool is_within = !limit || loss <= *limit + kLossRounding;
+    bool is_within = !limit || (request_.max_loss ? verdict.confirmed_loss : loss) <= *limit + kLossRounding;
     if (limit && request_.accepts) {
       TIDELINE_TRY(is_within, request_.accepts(file, *limit));
     }
@@ -274,8 +248,8 @@ class Compression {
     const bool is_last_chance = outcome_.applied.empty() && &stage == &request_.recipe.back();
     if (request_.max_loss && !choice.is_within_limit && !is_last_chance) {
       outcome_.notes.push_back(
-          fmt::format("{} is left out: its best setting loses {:.2f} points, and its share of --max-loss is {:.2f}",
-                      stage.method->name, 100 * choice.loss, 100 * *limit));
+          fmt::format("{} is left out: its best setting may lose {:.2f} points, and its share of --max-loss is {:.2f}",
+                      stage.method->name, 100 * outcome_.trials[choice.trial].verdict.confirmed_loss, 100 * *limit));
       return {};
     }
     Trial& trial = outcome_.trials[choice.trial];
@@ -290,6 +264,7 @@ class Compression {
     outcome_.onnx = std::move(choice.file);
     outcome_.parts = trial.verdict.parts;
     outcome_.after.accuracy = trial.verdict.accuracy;
+    outcome_.confirmed_loss = trial.verdict.confirmed_loss;
     outcome_.is_within_limit = choice.is_within_limit || !request_.max_loss;
     outcome_.cut = std::move(chosen.cut);
     outcome_.cut_bytes = trial.verdict.cut_bytes.value_or(0);

@@ -1,7 +1,7 @@
 // compress(): applies a recipe to a model, and measures size, speed and accuracy before and after.
 //
 // The methods run in their order, each on the result of the one before. With a loss limit, the k-th of n methods searches its
-// levels for the strongest one whose loss against the original is within k / n of the limit. Without one, a
+// levels for the strongest one whose confirmed loss against the original is within k / n of the limit. Without one, a
 // method searches only if it has a Method::usual_loss.
 #pragma once
 
@@ -62,7 +62,8 @@ struct Outcome {
   std::optional<CodedCut> cut = {};
   double cut_bytes = 0;         // mean over the held-out samples
   double input_bytes = 0;       // mean size of the input files; 0: a data set
-  double variant_accuracy = 0;  // for `variants` in model.yaml
+  double confirmed_loss = 0;    // as in Verdict
+  double variant_accuracy = 0;  // with that loss, for `variants` in model.yaml
   std::vector<std::string> notes = {};
 
   Measure measure() const { return parts.front().measure; }

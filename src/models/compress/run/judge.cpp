@@ -205,11 +205,15 @@ Result<PartVerdict> Judge::judge_by_labels(const Results& results) const {
   }
   // Both versions see the same samples, so only those that change are uncertain; the two margins add as deviations do.
   const auto count = static_cast<double>(results.size());
-  const EstimatedShare losses = estimate_share(lost / count, count), gains = estimate_share(gained / count, count);
-  const double loss = losses.value - gains.value;
-  return PartVerdict{outputs_.front(), Measure::kLabels, right / count,
-                     loss - std::hypot(losses.value - losses.low, gains.high - gains.value),
-                     loss + std::hypot(losses.high - losses.value, gains.value - gains.low)};
+  const double loss = (lost - gained) / count;
+  const auto interval = [&](double width) {
+    const double trials = count / (width * width);
+    const EstimatedShare losses = estimate_share(lost / count, trials), gains = estimate_share(gained / count, trials);
+    return std::pair(loss - std::hypot(losses.value - losses.low, gains.high - gains.value),
+                     loss + std::hypot(losses.high - losses.value, gains.value - gains.low));
+  };
+  const auto [least, most] = interval(1);
+  return PartVerdict{outputs_.front(), Measure::kLabels, right / count, least, most, 0, interval(kOneStandardError).second};
 }
 
 Agreement Judge::agreement_of(const ResultPart& part, const Results& results) const {
@@ -226,13 +230,16 @@ Result<Verdict> Judge::judge(const onnx::ModelProto& model, const std::optional<
     TIDELINE_TRY(verdict.parts.emplace_back(), judge_by_labels(results));
   } else {
     for (const ResultPart& part : loaded_->result_parts) {
-      const EstimatedShare agreement = agreement_of(part, results).estimate();
-      verdict.parts.push_back({part.name, measure_of(part.type), agreement.value, 1 - agreement.high, 1 - agreement.low});
+      const Agreement evidence = agreement_of(part, results);
+      const EstimatedShare agreement = evidence.estimate();
+      verdict.parts.push_back({part.name, measure_of(part.type), agreement.value, 1 - agreement.high, 1 - agreement.low, 0,
+                               1 - evidence.confirmed()});
       if (part.type == ResultType::kValues) verdict.parts.back().deviation_loss = deviation_loss_of(part, reference_, results);
     }
   }
   std::ranges::stable_sort(verdict.parts, {}, &PartVerdict::accuracy);
   verdict.accuracy = verdict.parts.front().accuracy;
+  verdict.confirmed_loss = std::ranges::max(verdict.parts, {}, &PartVerdict::confirmed_loss).confirmed_loss;
   if (cut) verdict.cut_bytes = static_cast<double>(coded) / static_cast<double>(results.size());
   return verdict;
 }

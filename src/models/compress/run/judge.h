@@ -25,12 +25,14 @@ struct PartVerdict {
   double most_loss = 0;
   // Of values that vary: their RMS error as a share of the original's standard deviation, which no offset changes.
   double deviation_loss = 0;
+  double confirmed_loss = 0;  // as Agreement::confirmed()
 };
 
 struct Verdict {
   double accuracy = 0;                   // of the worst part
   std::vector<PartVerdict> parts = {};   // the worst first; at least one
   std::optional<double> cut_bytes = {};  // mean coded size of the tensor at a CodedCut
+  double confirmed_loss = 0;             // the largest of the parts'
 };
 
 class Judge {

@@ -78,13 +78,7 @@ class SampleReader {
 
   Result<Sample> preprocessed(const std::vector<std::string>& files) const {
     TIDELINE_TRY(std::vector<Tensor> tensors, read_inputs(loaded_, files));
-    if (const auto picture = picture_tensor(loaded_.chain))
-      for (const InputStep step : {InputStep::kDecode, InputStep::kResize, InputStep::kNormalize}) {
-        TIDELINE_TRY(tensors[*picture], run_input_step(step, *loaded_.chain.input, view(tensors[*picture])));
-      }
-    for (std::size_t i = 0; i < tensors.size(); ++i) tensors[i].spec.name = graph_cut(loaded_).tensors[i].name;
-    if (!std::ranges::all_of(tensors, is_finite)) return source_error("it holds NaN or infinity");
-    return Sample{std::move(tensors)};
+    return sample_of(loaded_, std::move(tensors));
   }
 
   Result<std::vector<Sample>> from_files(const std::string& folder, std::size_t most) {
@@ -187,6 +181,16 @@ class SampleReader {
 };
 
 }  // namespace
+
+Result<Sample> sample_of(const LoadedModel& loaded, std::vector<Tensor> tensors) {
+  if (const auto picture = picture_tensor(loaded.chain))
+    for (const InputStep step : {InputStep::kDecode, InputStep::kResize, InputStep::kNormalize}) {
+      TIDELINE_TRY(tensors[*picture], run_input_step(step, *loaded.chain.input, view(tensors[*picture])));
+    }
+  for (std::size_t i = 0; i < tensors.size(); ++i) tensors[i].spec.name = graph_cut(loaded).tensors[i].name;
+  if (!std::ranges::all_of(tensors, is_finite)) return source_error("it holds NaN or infinity");
+  return Sample{std::move(tensors)};
+}
 
 bool is_held_out(std::size_t index, std::size_t count) {
   return index * std::min(kRuns, count) / count % kHeldOutEvery == kHeldOutEvery - 1;

@@ -35,6 +35,9 @@ Status check_sources(const SampleSources& sources);
 // Neither part is empty. Fewer samples are taken, with a note, where they would not fit in memory.
 Result<SampleSet> read_samples(const LoadedModel& loaded, const SampleSources& sources, const Control& control);
 
+// From the tensors of cut 0. kInvalidArgument if they hold NaN or infinity.
+Result<Sample> sample_of(const LoadedModel& loaded, std::vector<Tensor> tensors);
+
 // Whether position `index` of `count` is held out: every fourth of 20 consecutive runs. Neighbouring frames of a video are alike,
 // so single frames would not be held out in earnest.
 bool is_held_out(std::size_t index, std::size_t count);
