@@ -8,6 +8,7 @@
 #include <onnx/onnx_pb.h>
 
 #include "core/base/device.h"
+#include "core/platform/host.h"
 #include "models/engine/device_library.h"
 #include "models/engine/engine_rules.h"
 #include "models/engine/gpu_drivers.h"
@@ -65,11 +66,12 @@ Status run_trial_model(Engine& engine) {
   return {};
 }
 
-Result<std::unique_ptr<Engine>> start_device(const EngineOptions& options, const Device& device) {
+Result<std::unique_ptr<Engine>> start_device(const EngineOptions& options, const Device& device, bool uses_bfloat16 = false) {
   if (device.kind == Device::Kind::kCpu) return make_engine(options);
   TIDELINE_CHECK_OK(check_engine_options(options));
-  TIDELINE_TRY(auto engine, device.kind == Device::Kind::kOpenVino ? openvino::make_openvino_engine(options, device)
-                                                                   : ort::make_provider_engine(options, device));
+  TIDELINE_TRY(auto engine, device.kind == Device::Kind::kOpenVino
+                                ? openvino::make_openvino_engine(options, device, uses_bfloat16)
+                                : ort::make_provider_engine(options, device));
   if (const Status trial = run_trial_model(*engine); !trial)
     return unusable_device(fmt::format("a trial model failed with {}: {}", engine->version(), trial.error().message),
                            device.kind == Device::Kind::kCuda
@@ -98,8 +100,16 @@ std::vector<Device> candidate_devices() {
 }  // namespace
 
 Result<std::unique_ptr<Engine>> make_engine(const EngineOptions& options, std::string_view device) {
-  TIDELINE_TRY(const Device parsed, parse_device(device.empty() ? "cpu" : device));
-  auto engine = start_device(options, parsed);
+  return make_chosen_engine({options, std::string(device)});
+}
+
+int usual_threads(std::string_view device) {
+  return device == kOpenVinoCpu ? std::min(allowed_cores(), limits::kEngineThreadsMax) : 1;
+}
+
+Result<std::unique_ptr<Engine>> make_chosen_engine(const EngineChoice& choice) {
+  TIDELINE_TRY(const Device parsed, parse_device(choice.is_cpu() ? "cpu" : choice.device));
+  auto engine = start_device(choice.options, parsed, choice.uses_bfloat16);
   if (engine || parsed.kind == Device::Kind::kCpu) return engine;
   return with_context(engine.error(), fmt::format("cannot use device {}", to_string(parsed)));
 }

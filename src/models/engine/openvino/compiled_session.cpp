@@ -138,8 +138,9 @@ class CompiledSession final : public Session {
     int status = 0;
     // Without the precision hint, OpenVINO computes in 16 bits wherever the hardware can. An NPU has nothing else.
     if (unit == "CPU")
-      status = api_.core_compile_model(core, read, unit.c_str(), 10, &compiled, "INFERENCE_PRECISION_HINT", "f32", "NUM_STREAMS",
-                                       streams.c_str(), "INFERENCE_NUM_THREADS", threads.c_str(), "ENABLE_CPU_PINNING", "NO",
+      status = api_.core_compile_model(core, read, unit.c_str(), 10, &compiled, "INFERENCE_PRECISION_HINT",
+                                       runtime_.uses_bfloat16 ? "bf16" : "f32", "NUM_STREAMS", streams.c_str(),
+                                       "INFERENCE_NUM_THREADS", threads.c_str(), "ENABLE_CPU_PINNING", "NO",
                                        "ENABLE_HYPER_THREADING", "YES");
     else if (unit.starts_with("GPU"))
       status = api_.core_compile_model(core, read, unit.c_str(), 4, &compiled, "INFERENCE_PRECISION_HINT", "f32", "NUM_STREAMS",

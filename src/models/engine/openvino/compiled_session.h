@@ -17,6 +17,7 @@ struct Runtime {
   Owned<CoreHandle> core;
   Device device;
   EngineOptions options;
+  bool uses_bfloat16 = false;  // on the CPU
   Watchdog watchdog = {};
 };
 

@@ -50,8 +50,9 @@ Result<std::string> describe_runtime(const Api& api, const CoreHandle* core, con
 
 class OpenVinoEngine final : public Engine {
  public:
-  OpenVinoEngine(const Api& api, Owned<CoreHandle> core, const Device& device, const EngineOptions& options, std::string version)
-      : runtime_{api, std::move(core), device, options}, version_(std::move(version)) {}
+  OpenVinoEngine(const Api& api, Owned<CoreHandle> core, const Device& device, const EngineOptions& options, bool uses_bfloat16,
+                 std::string version)
+      : runtime_{api, std::move(core), device, options, uses_bfloat16}, version_(std::move(version)) {}
 
   Result<std::unique_ptr<Session>> load(std::string_view package, const SessionOptions& options) override {
     return load_segment(package, options, *this);
@@ -79,7 +80,7 @@ Result<std::vector<std::string>> available_units() {
   return units_of(*api, core.get());
 }
 
-Result<std::unique_ptr<Engine>> make_openvino_engine(const EngineOptions& options, const Device& device) {
+Result<std::unique_ptr<Engine>> make_openvino_engine(const EngineOptions& options, const Device& device, bool uses_bfloat16) {
   TIDELINE_TRY(const Api* const api, Api::get());
   TIDELINE_TRY(Owned<CoreHandle> core, make_core(*api));
   TIDELINE_TRY(const std::vector<std::string> units, units_of(*api, core.get()));
@@ -91,7 +92,8 @@ Result<std::unique_ptr<Engine>> make_openvino_engine(const EngineOptions& option
     return unusable_device(fmt::format("OpenVINO finds no {} (it finds: {})", device.unit, fmt::join(units, ", ")),
                            driver_advice(device.unit));
   TIDELINE_TRY(std::string version, describe_runtime(*api, core.get(), device));
-  return std::unique_ptr<Engine>(std::make_unique<OpenVinoEngine>(*api, std::move(core), device, options, std::move(version)));
+  return std::unique_ptr<Engine>(
+      std::make_unique<OpenVinoEngine>(*api, std::move(core), device, options, uses_bfloat16, std::move(version)));
 }
 
 }  // namespace tideline::openvino

@@ -14,6 +14,6 @@ namespace tideline::openvino {
 Result<std::vector<std::string>> available_units();
 
 // REQUIRES: device.kind is kOpenVino.
-Result<std::unique_ptr<Engine>> make_openvino_engine(const EngineOptions& options, const Device& device);
+Result<std::unique_ptr<Engine>> make_openvino_engine(const EngineOptions& options, const Device& device, bool uses_bfloat16);
 
 }  // namespace tideline::openvino
