@@ -1,5 +1,6 @@
 """A trained model on OpenVINO and WebGPU, through the command line. Start it with ./run, which provides the libraries."""
 import json
+import os
 import re
 import unittest
 
@@ -70,6 +71,13 @@ class Accelerators(DeviceTest):
         self.assertEqual([node["workers"] for node in self.json("status", "site.yaml")["nodes"]], [1, 3])
         self.assertTrue(self.json("run", "--cluster", "site.yaml", *MODEL, "--cuts", "10", "--verify", "--in-flight", "6", "-n", "60",
                                   "--profile-time", "0.1")["verified"])
+
+    def test_a_device_needs_no_cluster_and_takes_all_cores(self):
+        found, wanted = (self.json("run", *MODEL, "--verify", "--device", device) for device in ("openvino", "cpu"))
+        self.assertTrue(found["verified"])
+        self.assertGreater(found["max_rel_diff"], wanted["max_rel_diff"])
+        profile = self.json("profile", *MODEL, "--device", "openvino", "--time", "0.1s")
+        self.assertEqual(profile["threads"], os.process_cpu_count())
 
 
 if __name__ == "__main__":

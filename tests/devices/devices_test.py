@@ -40,6 +40,7 @@ class WithoutLibraries(DeviceTest):
             self.describe({"device": device})
             for words in (("node", "--listen", "127.0.0.1:0", "--device", device), ("profile", *MODEL, "--device", device),
                           ("plan", "--cluster", "site.yaml", *MODEL, "--measure-here"),
+                          ("run", *MODEL, "--device", device),
                           ("local", "run", "site.yaml", *MODEL, "--links", "none")):
                 with self.subTest(words=words):
                     self.assertRegex(self.tideline(*words, exit_code=3).stderr, f"cannot use device {device}: .*; ")

@@ -460,8 +460,6 @@ class LossBudget(BudgetSite):
             self.assertEqual(any("h264" in option["option"] for option in json.loads(done.stdout)["options"]), is_kept, scene)
 
     def test_what_cannot_be_checked_is_refused(self):
-        self.assertIn("needs --cluster for this model",
-                      self.tideline("run net.onnx --config net.yaml --input frames --max-loss 3%", exit_code=3).stderr)
         self.start_site()
         self.write_fleet(profiles=PROFILES)
         self.assertIn("a trial keeps one", self.tideline("local fleet fleet.yaml --links none", exit_code=3).stderr)

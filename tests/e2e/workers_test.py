@@ -70,7 +70,7 @@ class Workers(Case):
             return json.loads(file.read_text()).get("speeds")
 
         self.tideline("zoo", "squeezenet", "-o", "m.onnx")
-        self.start("--workers", "2", "--idle-cores")
+        self.start("--workers", "2")
         self.assertEqual(speeds_after_a_run()["cores"], 2)
         self.start("--workers", "2", "--threads", "1")
         self.assertEqual(speeds_after_a_run(), {"cores": 2, "lone": 1, "busy": 1, "provisional": True})

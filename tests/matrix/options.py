@@ -115,11 +115,15 @@ RECIPES = [
     # tests/e2e/scaled_video_test.py has a scene that is long enough.
     # No fit is needed to start; tests/e2e/loss_budget_test.py has the lossy options.
     Recipe({"max-loss": "3%"}, effect=cut_behind("a")),
-    Recipe({"max-loss": "3%", "following": "off"}, cluster=None, error="needs .*cluster", at=(RUN,)),
+    Recipe({"max-loss": "3%", "following": "off"}, cluster=None, at=(RUN,)),
+    Recipe({"max-loss": "3%"}, cluster=None, at=(SERVE, DETECTOR, LIBRARY)),
     Recipe({"max-loss": "3%", "following": "off"}, effect=cut_behind("a"), at=ENTRIES[1:]),
     Recipe({"max-loss": "3%", "keep-on-source": 5}, effect=cut_behind("b"), at=(LIBRARY, FLEET)),
     Recipe({"max-loss": "3%"} | THEN, effect=lambda seen: any(second_results(seen)), at=(LIBRARY, FLEET)),
     Recipe({"keep-on-source": 5}, effect=cut_behind("b")),
+    # tests/devices runs on those that need further libraries.
+    Recipe({"device": "cpu"}, cluster=None),
+    Recipe({"device": "cuda:99"}, cluster=None, error="cannot use device cuda:99", at=(RUN, LIBRARY)),
     Recipe({"limit": "leakage=0.5"}, effect=cut_behind("c")),
     Recipe({"limit": "leakage=0.5", "leakage-file": "net-b.leakage.json"}, effect=cut_behind("b")),
     # A fixed plan takes the fastest variant. Re-planning keeps the full model, unless it misses a deadline or a rate.

@@ -85,6 +85,17 @@ TEST(StoredLossyOptions, WithFollowingAndStrictAgreement) {
   EXPECT_EQ(lossy.options.at(0).strict, 0.8384879725085911);
 }
 
+TEST(StoredLossyOptions, WithAFirstStage) {
+  EXPECT_EQ(read_lossy_options(stored("first-stage-1")).first_stage,
+            (FirstStageOption{.variant = "int8",
+                              .sha256 = "6f546bc112e626f1db688c77318a6045a4726086276e0efd1aa2a10284349a8a",
+                              .time = 0.3,
+                              .agreement = 0.99,
+                              .noise = 0.00550434602721162,
+                              .threshold = 0.0007967352867126466,
+                              .passed = 0.01}));
+}
+
 TEST(StoredCluster, Version1) {
   const Cluster cluster = good(load_cluster(stored("cluster-1.yaml")));
   const Cluster expected{

@@ -21,6 +21,7 @@
 #include "evaluate_targets.h"
 #include "models/data/class_folders.h"
 #include "models/data/recordings.h"
+#include "models/engine/devices.h"
 #include "models/evaluate/evaluate.h"
 #include "models/input/normalisation.h"
 #include "models/load/config_lookup.h"
@@ -28,6 +29,7 @@
 #include "models/load/load.h"
 #include "models/model/noise_op.h"
 #include "models/model/own_label.h"
+#include "options/device_option.h"
 #include "options/hub_models.h"
 #include "options/model_options.h"
 
@@ -48,6 +50,7 @@ struct EvaluateArguments {
   std::optional<double> mean;
   std::optional<double> std;
   int threads = 1;
+  std::string device;
   TargetArguments targets;
 };
 
@@ -255,7 +258,7 @@ Status run_evaluate(const Context& context, const EvaluateArguments& arguments) 
                            .curve = arguments.curve,
                            .threads = arguments.threads},
                           configured, data, options);
-  TIDELINE_TRY(const auto engine, make_engine({.threads = arguments.threads}));
+  TIDELINE_TRY(const auto engine, make_engine({.threads = arguments.threads}, arguments.device));
   std::vector<std::string> notes;
   const auto judge = [&](const auto& compute) {
     Progress progress(context, "evaluating", data.size());
@@ -321,6 +324,7 @@ void add_evaluate_command(CLI::App& app, Context& context) {
                      "Mean for byte samples, which are normalised as (byte / 255 - mean) / std (default: 0)");
   command.add_option("--std", arguments->std, "See --mean (default: 1)");
   command.add_option("--threads", arguments->threads, "Threads per inference run")->capture_default_str();
+  add_device_option(command, arguments->device)->excludes("--exits");
   add_target_options(command, arguments->targets);
   add_report_option(command, arguments->report, "accuracy by class and confusion matrix");
   add_output_option(command, context, true);

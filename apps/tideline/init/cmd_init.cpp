@@ -165,7 +165,7 @@ Status run_init(const Context& context, InitArguments arguments) {
                                .shapes = given.shapes,
                                .threads = arguments.threads,
                                .aspect_ratio = aspect_ratio,
-                               .suggests_aspect_ratio = true,
+                               .has_photo_shape = [] { return true; },
                                .labels = arguments.labels};
   TIDELINE_TRY(Reading reading, read_a_model(arguments.model, options, context.interrupted));
   std::vector<WayTrial> trials;
@@ -252,7 +252,8 @@ void add_init_command(CLI::App& app, Context& context) {
       ->take_all();
   command
       .add_option("--aspect", arguments->aspect,
-                  "Fit a dynamic input size to the camera's aspect ratio: 16:9, 1920x1080, or `input` for that of --input")
+                  "Fit a dynamic input size to the camera's aspect ratio: 16:9, 1920x1080, or `input` for that of --input, which "
+                  "is the default for a detector that pads")
       ->type_name("RATIO");
   command.add_flag("--force", arguments->force, "Overwrite existing files");
   command.add_option("--threads", arguments->threads, "Threads per inference run")

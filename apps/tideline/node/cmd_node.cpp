@@ -77,7 +77,6 @@ struct NodeArguments {
   std::string device = "cpu";
   std::optional<int> threads;
   std::optional<int> workers;
-  bool uses_idle_cores = false;
   std::size_t connections = 0;  // not given
   double slowdown = 1;
   std::vector<std::string> slowdown_profiles;
@@ -143,10 +142,15 @@ Result<std::pair<std::string, LinkShape>> named_link_shape(const std::string& te
   return std::pair{name, *shape};
 }
 
+// Several workers divide the cores.
+int threads_of(const NodeArguments& options) {
+  return options.threads.value_or(std::max(1, usual_threads(options.device) / options.workers.value_or(1)));
+}
+
 // One worker for each core by default. --threads and --slowdown each describe one run at a time, whatever the host has.
 void set_workers(const NodeArguments& options, NodeOptions& node) {
   const int cores = std::min(allowed_cores(), limits::kEngineThreadsMax);
-  const int threads = options.threads.value_or(1);
+  const int threads = threads_of(options);
   const bool is_accelerated = options.device != "cpu";
   node.workers = options.workers.value_or(options.threads || options.slowdown > 1 || is_accelerated ? 1 : cores);
   const bool is_emulated = options.slowdown > 1 || !options.slowdown_profiles.empty() || options.follows_input;
@@ -158,7 +162,7 @@ void set_workers(const NodeArguments& options, NodeOptions& node) {
   // Input steps use one thread, and would leave the other threads of their run idle. An emulated host does one thing at a time.
   if (threads > 1 && options.slowdown <= 1) node.input_workers = std::min(cores, node.workers * threads);
   // An accelerator should not wait for images to be decoded. OpenVINO on the CPU is planned with the cores of its workers.
-  if (is_accelerated && options.device != "openvino:CPU" && options.slowdown <= 1) node.input_workers = cores;
+  if (is_accelerated && options.device != kOpenVinoCpu && options.slowdown <= 1) node.input_workers = cores;
 }
 
 // What `local run --trace` changes while the node runs.
@@ -312,7 +316,7 @@ Status run_node(NodeArguments options, Context& context) {
   TIDELINE_TRY(const LinkShape shape, link_shape(options));
 
   EngineOptions engine_options;
-  engine_options.threads = options.threads.value_or(1);
+  engine_options.threads = threads_of(options);
   engine_options.concurrent_runs = node_options.workers;
   engine_options.memory = node_options.memory;
   // One arena for all has cost a stream no processor time that could be told from noise.
@@ -502,9 +506,6 @@ void add_node_command(CLI::App& app, Context& context) {
                    "For --join: file with a token from `trust token` or `fleet invite`; -: standard input")
       ->type_name("FILE");
   // Not on_run(): joining creates the trust folder that it would open.
-  auto* idle_cores = command->add_flag("--idle-cores", options->uses_idle_cores,
-                                       "Give a lone request the cores of all workers, which is the default");
-  for (const char* other : {"--threads", "--device", "--slowdown", "--slowdown-profile"}) idle_cores->excludes(other);
   command->callback([options, command, &context] {
     options->has_name = command->get_option("--name")->count() > 0;
     if (context.quiet) set_default_log_level(LogLevel::kError);

@@ -14,6 +14,7 @@
 #include "core/base/text.h"
 #include "core/endpoints/reading_source.h"
 #include "core/platform/files.h"
+#include "models/engine/devices.h"
 #include "models/load/config_lookup.h"
 #include "models/model/subnormal_weights.h"
 #include "options/hub_models.h"
@@ -59,7 +60,7 @@ Status check_overview_options(const Options& options, const PlanChoice& choice) 
     CLI::refuse(flag, "cannot be used with --table, --pairs or --compare");
   if (!choice.max_loss) return {};
   if (options.inputs.model.model.empty() || options.inputs.model.input.empty())
-    CLI::refuse(flag, "needs a MODEL, and a camera, a video or a folder of images as --input");
+    CLI::refuse(flag, "needs a MODEL, and a camera, a video or a folder of inputs as --input");
   if (!options.plan_out.empty()) CLI::refuse(flag, "its measurements expire, so it has no --plan-out: use `run --max-loss`");
   TaskSpec spec = static_cast<const TaskSpec&>(options);
   spec.choice = choice;
@@ -77,12 +78,15 @@ void check_placement_options(const CLI::App& command, const Options& options) {
 
 Result<Cluster> cluster_to_plan(const Context& context, const Options& options) {
   const bool has_two = options.machines.is_given();
+  if (!options.device.empty() && !options.cluster.empty())
+    TIDELINE_CHECK_OK(check_features({Feature::kDevice, Feature::kCluster}));
   if (!has_two && !options.cluster.empty()) return open_cluster(context, options.cluster, {.name = options.source});
   if (!has_two) print_note(context, "no --cluster given: planning for this machine alone");
   Cluster assumed = has_two ? options.machines.cluster() : this_machine();
   for (Node& node : assumed.nodes) {
     node.chooses_threads = !options.inputs.model.has_threads;
-    node.threads = options.inputs.model.threads;
+    node.device = options.device;
+    node.threads = options.inputs.model.has_threads ? options.inputs.model.threads : usual_threads(options.device);
     node.workers = std::max(1, node.workers.value_or(1) / node.threads);
   }
   return assumed;
@@ -178,7 +182,8 @@ Result<PlanAnswer> plan_model(Context& context, const Options& options, PlanChoi
     TIDELINE_TRY(loaded, load_for_cuts(arguments.model, choice.cuts, caller_of(context)));
   }
   if (choice.max_loss)
-    TIDELINE_CHECK_OK(apply_loss_budget(options.inputs.model.input, arguments.model, idle, *loaded, choice, caller_of(context)));
+    TIDELINE_CHECK_OK(apply_loss_budget(options.inputs.model.input, arguments.model, idle, *loaded, choice, caller_of(context),
+                                        FirstFit::kAlways, options.device));
   TIDELINE_TRY(PlanAnswer answer, choose_plan(choice, arguments, loaded ? &*loaded : nullptr, idle, StepBar(context).control()));
   if (!answer.is_predicted && answer.why_not.empty() && answer.front.empty())
     return Error{ErrorCode::kInvalidArgument, answer.inputs.notes.back()};

@@ -130,6 +130,22 @@ Result<std::vector<OverviewRow>> rows_for_people(const PlanAnswer& answer, bool 
   return rows;
 }
 
+// In front if it is chosen, and otherwise last.
+void add_cascade(const PlanAnswer& answer, const LossyOptions* lossy, std::vector<OverviewRow>& rows) {
+  if (!answer.cascade || lossy == nullptr || !lossy->first_stage) return;
+  const CascadePlan& cascade = *answer.cascade;
+  const std::string name = fmt::format("{} on {}, then {:.0f} %: {}", lossy->first_stage->variant,
+                                       answer.cluster.nodes[static_cast<std::size_t>(answer.cluster.source)].name,
+                                       100 * lossy->first_stage->passed, option_name(answer, cascade.second.plan));
+  if (cascade.is_chosen) rows.front().is_chosen = false;
+  rows.insert(cascade.is_chosen ? rows.begin() : rows.end(), {.name = name,
+                                                              .values = cascade.values,
+                                                              .is_chosen = cascade.is_chosen,
+                                                              .is_exact = false,
+                                                              .ruled_out = "",
+                                                              .plan = cascade.second.plan});
+}
+
 void mark_recoded_video(std::vector<OverviewRow>& rows) {
   for (OverviewRow& row : rows)
     if (row.is_exact && (row.plan.tiling || row.plan.segments.front().at > 0)) {
@@ -140,7 +156,10 @@ void mark_recoded_video(std::vector<OverviewRow>& rows) {
 
 void print_overview_verdict(const PlanAnswer& answer, const std::vector<OverviewRow>& rows, bool is_manual) {
   print_headline(is_manual ? "Plan" : "Best", rows.front().name, rows.front().values);
-  fmt::print("{}\n", verdict_of(answer));
+  const bool is_cascade = answer.cascade && answer.cascade->is_chosen;
+  fmt::print("{}\n", is_cascade ? fmt::format("A cascade is best. An input that is passed on takes {}.",
+                                              format_millis(Millis(answer.cascade->values.limited(Objective::kLatency))))
+                                : verdict_of(answer));
   const auto exact = std::ranges::find_if(rows, [](const OverviewRow& row) { return row.is_exact && row.ruled_out.empty(); });
   if (exact != rows.end() && !exact->is_chosen) print_headline("Best exact option", exact->name, exact->values);
   fmt::print("\n");
@@ -261,6 +280,11 @@ nlohmann::ordered_json overview_json(const PlanAnswer& answer, const std::vector
          {"strict_agreement", agreement ? nlohmann::ordered_json(strict_agreement(row, lossy).value_or(*agreement)) : unknown}});
   }
   if (lossy != nullptr) document["following"] = following_json(*lossy);
+  if (answer.cascade && lossy != nullptr && lossy->first_stage)
+    document["cascade"] = {{"first_stage", lossy->first_stage->variant},
+                           {"chosen", answer.cascade->is_chosen},
+                           {"passed", lossy->first_stage->passed},
+                           {"longest_ms", answer.cascade->values.limited(Objective::kLatency)}};
   return document;
 }
 
@@ -305,6 +329,7 @@ Status print_overview(const Context& context, const PlanAnswer& answer, const Pl
   const LossyOptions* const lossy = choice.lossy.get();
   if (!is_prose(context)) {
     TIDELINE_TRY(std::vector<OverviewRow> rows, overview_rows(answer, lossy != nullptr, false, context.interrupted));
+    add_cascade(answer, lossy, rows);
     if (recodes_video) mark_recoded_video(rows);
     if (is_csv(context))
       print_table(context, overview_table(answer, rows, lossy, {}));
@@ -313,6 +338,7 @@ Status print_overview(const Context& context, const PlanAnswer& answer, const Pl
     return {};
   }
   TIDELINE_TRY(std::vector<OverviewRow> rows, rows_for_people(answer, lossy != nullptr, context.interrupted));
+  add_cascade(answer, lossy, rows);
   if (recodes_video) mark_recoded_video(rows);
   const bool has_tiles = choice.tiles != "auto" && choice.tiles != "off";
   print_overview_verdict(answer, rows, choice.is_fixed() || has_tiles || !choice.codecs.empty());

@@ -394,6 +394,8 @@ Status profile(Context& context, ProfileArguments arguments) {
   if (arguments.workers && (arguments.model.has_threads || !arguments.cluster.empty() || !arguments.predict.empty() ||
                             (!arguments.device.empty() && arguments.device != "cpu")))
     CLI::refuse("--workers", "cannot be combined with --threads, --cluster, --predict or an accelerator");
+  // As the node that the profile is for.
+  if (!arguments.model.has_threads && !arguments.background) arguments.model.threads = usual_threads(arguments.device);
   if (!arguments.memory.empty()) {
     if (!arguments.cluster.empty() || arguments.check || !arguments.predict.empty())
       CLI::refuse("--memory", "cannot be combined with --cluster, --check or --predict");

@@ -41,7 +41,6 @@
 #include "models/load/configured.h"
 #include "net/authority/folder.h"
 #include "net/http/protection.h"
-#include "options/device_option.h"
 #include "options/log_option.h"
 #include "options/model_options.h"
 #include "options/site_options.h"
@@ -140,7 +139,10 @@ Result<std::string> sample_frame(const Context& context, const watch::Site& site
 }
 
 Result<std::string> inferred_config(const Context& context, const watch::Site& site, const std::string& photo) {
-  auto reading = read_a_model(site.model, watch::reading_options(site.has_default_detector, photo), context.interrupted);
+  ReadingOptions options = watch::reading_options(site.has_default_detector, photo);
+  if (!site.has_default_detector)
+    options.has_photo_shape = [&] { return watch::cameras_share_shape(site, {.cancel = context.interrupted}); };
+  auto reading = read_a_model(site.model, options, context.interrupted);
   if (!reading) return with_context(reading.error(), "the model needs a model.yaml (--config), and none could be generated");
   TIDELINE_CHECK_OK(check_normalisation_is_known(*reading, site.model));
   if (site.has_default_detector)
@@ -975,7 +977,7 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.add_option("--save", arguments->save, "Write a new site to this folder, but run without it. No file is overwritten")
       ->type_name("DIR")
       ->excludes("--site");
-  add_device_option(command, arguments->device)->excludes("--cluster");
+  command.get_option("--device")->excludes("--cluster");
   command.add_flag(
       "--phone", arguments->opens_to_phone,
       "Open the site's dashboard to the local network, with HTTPS and a login that it prints. --unset phone closes it");
@@ -1000,6 +1002,10 @@ void add_watch_command(CLI::App& app, Context& context) {
         !arguments->site.empty() && !why.empty())
       CLI::refuse("--site", why);
     arguments->page.open_to = context.open_to;
+    // It is a setting of the site's own node, and of none of its tasks.
+    arguments->device = std::exchange(arguments->task.device, {});
+    std::erase_if(arguments->task.given, [](const TaskOption* option) { return option->feature == Feature::kDevice; });
+    std::erase_if(arguments->task.texts, [](const auto& text) { return text.first->feature == Feature::kDevice; });
     arguments->has_rate = command.get_option("--rate")->count() > 0;
     const bool accepts_key = !arguments->accepted_key.empty();
     const bool restores = arguments->restores_previous;

@@ -4,7 +4,8 @@ tideline_library(api
           model_files.cpp node_settings.cpp piece_profile.cpp plan_task.cpp private_task.cpp profile_cache.cpp
           request_model.cpp run.cpp site_profiles.cpp task_events.cpp
           detector_accuracy.cpp embedded_node.cpp window_samples.cpp loss_budget.cpp lossy_trials.cpp scene_sample.cpp
-          budget_keeper.cpp budgeted_run.cpp following_trial.cpp lossy_store.cpp ask_plan.cpp unfitted_options.cpp
+          budget_keeper.cpp budgeted_run.cpp following_trial.cpp lossy_store.cpp ask_plan.cpp quick_trials.cpp
+          unfitted_options.cpp
   DEPENDS tideline_access tideline_base tideline_cascade tideline_choose tideline_client tideline_cluster tideline_cost tideline_deploy tideline_events tideline_executors
           tideline_evaluate tideline_gating tideline_input tideline_load tideline_model tideline_pipeline tideline_platform tideline_profile
           tideline_sound tideline_task tideline_tensor tideline_transport tideline_trust tideline_wire

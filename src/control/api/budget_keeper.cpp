@@ -14,9 +14,11 @@
 #include "models/load/inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/model/weight_file.h"
+#include "planning/choose/cascade_choice.h"
 #include "planning/choose/scene_variant.h"
 #include "planning/plan/image_cuts.h"
 #include "runtime/camera/camera.h"
+#include "runtime/deploy/first_stage.h"
 
 namespace tideline {
 namespace {
@@ -30,6 +32,8 @@ constexpr std::chrono::hours kLoneSilenceMax{1};
 constexpr double kOtherSceneFactor = 2;
 // A shorter lack of capacity, as during the first measurements or a fade of the link, is not worth a fit.
 constexpr std::chrono::seconds kShortTimeMin{30};
+// Admission knows no first stage. So both stages together must leave half of a deadline to waiting.
+constexpr double kCascadeDeadlineUse = 0.5;
 
 std::string fitted_text(const LossyOptions& lossy) {
   std::vector<std::string> names;
@@ -37,6 +41,10 @@ std::string fitted_text(const LossyOptions& lossy) {
     if (option.is_within_budget)
       names.push_back(fmt::format("{} ({:.1f} %{})", option_name(option), 100 * option.agreement,
                                   option.strict ? fmt::format(", strictly {:.1f} %", 100 * *option.strict) : ""));
+  if (const auto& stage = lossy.first_stage)
+    names.push_back(fmt::format("{}{} ({:.1f} %, in {:.0f} % of the time{})", stage->has_threshold() ? "a cascade with " : "",
+                                stage->variant, 100 * stage->agreement, 100 * (stage->time + stage->passed),
+                                stage->has_threshold() ? fmt::format(", {:.0f} % passed on", 100 * stage->passed) : ""));
   for (const FollowingOption& following : lossy.following)
     if (following.is_within_budget)
       names.push_back(fmt::format("{} ({:.1f} %, the model runs on {:.0f} % of the frames)", following_name(following.option),
@@ -48,6 +56,7 @@ bool has_following(const LossyOptions& lossy) { return std::ranges::any_of(lossy
 
 // Those that a fit has not reached yet stay in use, under their running checks.
 void keep_unmeasured(const LossyOptions& previous, LossyOptions& partial) {
+  if (!partial.first_stage) partial.first_stage = previous.first_stage;
   for (const LossyOption& option : previous.options) {
     // A new variant replaces the old one, with its combinations.
     const auto replaces = [&](const LossyOption& measured) {
@@ -65,9 +74,13 @@ Result<BudgetOffer::Variants> load_fitted_variants(const LossBudget& budget, con
   BudgetOffer::Variants variants;
   ModelArguments arguments = budget.arguments;
   arguments.original = arguments.model;
-  for (const LossyOption& option : lossy.options) {
+  std::vector<LossyOption> options = lossy.options;
+  if (const auto& stage = lossy.first_stage; stage && !stage->sha256.empty())
+    options.push_back({.variant = stage->variant, .sha256 = stage->sha256});
+  for (const LossyOption& option : options) {
     if (!option.is_within_budget || option.variant.empty() || is_image_codec(option.codec)) continue;
     arguments.model = variant_file(lossy.folder, option);
+    if (variants.contains(arguments.model)) continue;
     if (const auto found = known.find(arguments.model); found != known.end()) {
       variants.insert(*found);
       continue;
@@ -92,8 +105,10 @@ bool BudgetKeeper::Entry::wants_fit() const {
 
 void BudgetKeeper::Entry::renew_offer() {
   BudgetOffer next{with_unfitted_options(kept.budget, fit.lossy), fit.variants};
+  has_used_first_stage = has_used_first_stage || fit.lossy.first_stage;
   kept.check->set_options(next.lossy);
   for (const std::string& name : kept.check->withdrawn()) {
+    if (next.lossy.first_stage && next.lossy.first_stage->variant == name) next.lossy.first_stage.reset();
     const auto failed = budget::Option::named(name);
     // If the finest video fails, all video does.
     const bool ends_video = kept.budget.steers_video() && failed.is_video() && failed.variant.empty() && !failed.follows;
@@ -140,7 +155,10 @@ bool BudgetKeeper::start() {
     lower_thread_priority();
     while (!stop_.wait_for(kKeeperPeriod))
       guarded("fitting lossy options", [&] {
-        for (const KeptBudget& kept : budgets()) fit_if_due(kept);
+        for (const KeptBudget& kept : budgets()) {
+          follow_first_stage(kept);
+          fit_if_due(kept);
+        }
       });
   };
   const MutexLock lock(mutex_);
@@ -224,20 +242,50 @@ void BudgetKeeper::take_breach(const KeptBudget& kept, const MeasuredAgreement& 
     remedy +=
         fmt::format("; if scores only flicker, add `score_margin: {}` to the `boxes` step of model.yaml", kUsualScoreMargin);
   report_(LogLevel::kWarning,
-          fmt::format("{}: {}; its latest results are outside the budget: {}", kept.name, breach.text(), remedy));
+          breach.passed ? fmt::format("{}: {}: {}", kept.name, breach.withdrawal_text(), remedy)
+                        : fmt::format("{}: {}; its latest results are outside the budget: {}", kept.name, breach.text(), remedy));
   if (const Status written = outdated ? write_lossy_options(*outdated) : Status(); !written)
     report_(LogLevel::kWarning, written.error().message);
 }
 
+void BudgetKeeper::follow_first_stage(const KeptBudget& kept) {
+  if (!kept.deadline) return;
+  LossyOptions wanted{.folder = kept.budget.folder};
+  BudgetOffer::Variants known;
+  bool has_changed = false;
+  with_entry(kept, [&](Entry& entry) {
+    const LossyOptions& offered = entry.offer->lossy;
+    if (const auto& stage = offered.first_stage;
+        stage && kept.budget.tries_first_stage &&
+        Millis((1 + stage->time) * offered.whole_ms) <= kCascadeDeadlineUse * *kept.deadline)
+      wanted.first_stage = stage;
+    known = entry.offer->variants;
+    has_changed = std::exchange(entry.given_stage, wanted.first_stage) != wanted.first_stage;
+  });
+  if (!has_changed) return;
+  const auto open = [&]() -> Result<std::shared_ptr<const FirstStage>> {
+    if (!wanted.first_stage) return std::shared_ptr<const FirstStage>();
+    TIDELINE_TRY(const BudgetOffer::Variants files, load_fitted_variants(kept.budget, wanted, known, {.cancel = stop_}));
+    return FirstStage::open(*wanted.first_stage, files.empty() ? *kept.budget.loaded : *files.begin()->second, {},
+                            passed_max_alone(wanted.first_stage->time), stop_);
+  };
+  const auto stage = open();
+  kept.check->use_first_stage(stage ? *stage : nullptr);
+  if (!stage && !stop_.cancelled())
+    report_(LogLevel::kWarning, fmt::format("{}: no cascade: {}", kept.name, printable(stage.error().message, 400)));
+}
+
 void BudgetKeeper::fit_if_due(const KeptBudget& kept) {
   std::optional<LossyOptions> stored;
+  bool has_sampled = false;
   with_entry(kept, [&](const Entry& entry) {
+    has_sampled = entry.has_used_first_stage;
     if (!entry.offering && std::chrono::steady_clock::now() >= entry.next_fit && entry.wants_fit()) stored = entry.fit.lossy;
   });
   if (!stored || stop_.cancelled()) return;
   const auto fit = std::make_shared<RunningFit>(kept, stop_, stored->fitted_ms != 0 && stored->is_complete);
   const bool is_first =
-      (stored->options.empty() && stored->following.empty()) || (!stored->is_complete && stored->fitted_ms != 0);
+      (stored->options.empty() && stored->following.empty() && !has_sampled) || (!stored->is_complete && stored->fitted_ms != 0);
   const auto attempt = [](const std::function<Status()>& stage) {
     Status outcome = Error{ErrorCode::kOverloaded, "out of memory or threads"};
     guarded("fitting lossy options", [&] { outcome = stage(); });
@@ -288,6 +336,7 @@ Status BudgetKeeper::store(RunningFit& fit, LossyOptions lossy) {
   with_entry(fit.kept, read_previous);
   if (!lossy.is_complete) keep_unmeasured(previous.lossy, lossy);
   for (const LossyOption& option : lossy.options) variants.insert(previous.variants.extract(variant_file(lossy.folder, option)));
+  if (lossy.first_stage) variants.insert(previous.variants.extract(variant_file(lossy.folder, *lossy.first_stage)));
   // The time also tells fits apart.
   if (lossy.fitted_ms == previous.lossy.fitted_ms) ++lossy.fitted_ms;
   TIDELINE_CHECK_OK(write_lossy_options(lossy));
@@ -324,11 +373,14 @@ Result<SceneFrames> BudgetKeeper::sample(const KeptBudget& kept, bool is_first) 
     TIDELINE_TRY(frames, read());
   } else {
     const Millis period(1e3 / rate_hz), timeout = 2 * period + std::min<Millis>(kSilentPeriodsMax * period, kSilenceMax);
-    frames = kept.check->recorder().record(kept.is_alone ? kLoneSilenceMax : std::chrono::duration_cast<Nanos>(timeout), stop_);
+    // Only a camera's frames resemble their predecessors.
+    const Millis gap = kept.budget.tries_video || kept.budget.threshold() ? SceneFrames::kGapMin : Millis(0);
+    frames =
+        kept.check->recorder().record(kept.is_alone ? kLoneSilenceMax : std::chrono::duration_cast<Nanos>(timeout), gap, stop_);
   }
   TIDELINE_CHECK_OK(control.check());
   // The task is not admitted without loss, so its camera is not open; or a gate stops most frames.
-  if (frames.files.size() < SceneFrames::kCountMin && !kept.source.empty()) {
+  if (frames.count() < SceneFrames::kCountMin && !kept.source.empty()) {
     TIDELINE_TRY(frames, read());
   }
   return frames;

@@ -34,6 +34,8 @@ struct KeptBudget {
   std::string source = {};  // for read_scene(), if no request brings frames; empty: none
   double rate_hz = SceneFrames::kRateMax;
   bool is_alone = false;  // no other fit waits for this one, so it can wait for rare frames
+  // Of a fleet's task. The keeper then gives the check its first stage, since no plan does.
+  std::optional<Millis> deadline = {};
 };
 
 class BudgetKeeper {
@@ -74,6 +76,8 @@ class BudgetKeeper {
     Backoff backoff{std::chrono::seconds(5), std::chrono::minutes(30)};
     // Cancels the fit that has offered options and is still running. It is empty if there is none.
     std::optional<CancelToken> offering = {};
+    std::optional<FirstStageOption> given_stage = {};  // to the check, by follow_first_stage()
+    bool has_used_first_stage = false;                 // Its withdrawal leaves no options, but the next fit is not the first.
 
     bool wants_fit() const;
     void renew_offer();
@@ -83,6 +87,7 @@ class BudgetKeeper {
   // Does nothing if the budget is gone.
   void with_entry(const KeptBudget& kept, const std::function<void(Entry&)>& change);
   void take_breach(const KeptBudget& kept, const MeasuredAgreement& breach);
+  void follow_first_stage(const KeptBudget& kept);
   void fit_if_due(const KeptBudget& kept);
   Result<SceneFrames> sample(const KeptBudget& kept, bool is_first);
   Status start_fit(RunningFit& fit, bool is_first);

@@ -42,6 +42,9 @@ Result<LoadedModel> copy_without_variants(const LoadedModel& from, int threads) 
 BudgetOffer first_fit_of(const Task& task) {
   BudgetOffer fit{read_lossy_options(task.spec.choice.lossy->folder)};
   for (const LoadedVariant& variant : task.loaded.variants) fit.variants[variant.file] = variant.loaded;
+  if (fit.lossy.first_stage != task.spec.choice.lossy->first_stage) fit.lossy.first_stage.reset();
+  if (const auto& stage = fit.lossy.first_stage; stage && task.spec.choice.first_stage_model)
+    fit.variants[variant_file(fit.lossy.folder, *stage)] = task.spec.choice.first_stage_model;
   std::erase_if(fit.lossy.options, [&](const LossyOption& option) {
     return option.is_within_budget && !option.variant.empty() && !fit.variants.contains(variant_file(fit.lossy.folder, option));
   });
@@ -90,14 +93,26 @@ BudgetedRun::BudgetedRun(const Task& task, std::shared_ptr<const HostedTask> fir
       refused_video_(task.refused_video),
       hosted_(std::move(first)),
       options_(task.spec.choice.lossy),
+      offered_stage_(options_->first_stage),
       keeper_([&task](LogLevel level, const std::string& line) { log(level, respelled(line, task.spec.entry)); }) {
   const double rate_hz = task.spec.choice.rate_per_s;
   keeper_.keep({{.budget = budget_,
                  .name = fmt::format("--max-loss of {}", printable(budget_.arguments.model, 400)),
                  .check = hosting_.loss_check,
                  .first = first_fit_of(task),
+                 .source = sample_folder(task),
                  .rate_hz = rate_hz > 0 ? rate_hz : SceneFrames::kRateMax,
                  .is_alone = true}});
+  // Without a cluster there is no other machine to turn to.
+  if (!budget_.has_nodes) keeper_.set_short_of_capacity({budget_.folder});
+  if (!sample_folder(task).empty()) (void)begin();
+}
+
+bool BudgetedRun::begin() {
+  (void)keeper_.start();
+  const MutexLock lock(mutex_);
+  is_following_offers_ = is_following_offers_ || revising_.post([this] { follow_offers(); });
+  return is_following_offers_;
 }
 
 void BudgetedRun::follow_offers() {
@@ -106,7 +121,7 @@ void BudgetedRun::follow_offers() {
     guarded("planning with changed lossy options", [&] {
       const std::shared_ptr<const BudgetOffer> offer = keeper_.update().at(budget_.folder);
       MutexLock lock(mutex_);
-      const bool is_planned = offer->lossy.options == options_->options;
+      const bool is_planned = offer->lossy.options == options_->options && offer->lossy.first_stage == offered_stage_;
       lock.unlock();
       const Status revised = is_planned ? Status() : revise(*offer);
       if (revised)
@@ -143,7 +158,9 @@ Status BudgetedRun::revise(const BudgetOffer& offer) {
       return opened.error();
     refused_video_ = task.refused_video;
   }
-  const std::string option = option_name(task.chosen.plan);
+  const FirstStageOption* const stage = task.first_stage();
+  const std::string option =
+      stage == nullptr ? option_name(task.chosen.plan) : stage->variant + (stage->has_threshold() ? " first" : "");
   log(LogLevel::kInfo, fmt::format("{}: the new plan {}", printable(budget_.arguments.model, 400),
                                    option.empty() ? "has no lossy variant or codec" : "uses " + option));
   revised_ = {next, &task};
@@ -153,6 +170,7 @@ Status BudgetedRun::revise(const BudgetOffer& offer) {
   hosted_.swap(hosted);
   is_revised_ = true;
   options_ = task.spec.choice.lossy;
+  offered_stage_ = offer.lossy.first_stage;
   return {};
 }
 
@@ -164,12 +182,11 @@ bool BudgetedRun::may_use_withdrawn_option() const {
 }
 
 Result<std::unique_ptr<Executor::Pending>> BudgetedRun::start(const InferRequest& request) {
-  (void)keeper_.start();
+  const bool can_plan = begin();
   MutexLock lock(mutex_);
-  is_following_offers_ = is_following_offers_ || revising_.post([this] { follow_offers(); });
   while (may_use_withdrawn_option()) {
     if (failure_) return respelled(with_context(*failure_, "the scene has changed, and within --max-loss"), task_.spec.entry);
-    if (!is_following_offers_) return Error{ErrorCode::kOverloaded, "cannot start a thread to plan again"};
+    if (!can_plan) return Error{ErrorCode::kOverloaded, "cannot start a thread to plan again"};
     const MutexPause pause(mutex_);
     if (request.cancel.wait_for(kOfferPoll)) return Error{ErrorCode::kCancelled, "interrupted"};
   }

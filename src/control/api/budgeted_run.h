@@ -33,6 +33,8 @@ class BudgetedRun final : public Executor {
 
  private:
   class Call;
+  // Starts the threads that fit and plan again. False if the second is missing.
+  bool begin() TIDELINE_EXCLUDES(mutex_);
   void follow_offers();
   Status revise(const BudgetOffer& offer);
   bool may_use_withdrawn_option() const TIDELINE_REQUIRES(mutex_);
@@ -44,8 +46,9 @@ class BudgetedRun final : public Executor {
   std::shared_ptr<const Task> revised_;  // the same; null before the first revision
   const CancelToken stop_;
   mutable Mutex mutex_;
-  std::shared_ptr<const HostedTask> hosted_ TIDELINE_GUARDED_BY(mutex_);     // requests in flight keep theirs
-  std::shared_ptr<const LossyOptions> options_ TIDELINE_GUARDED_BY(mutex_);  // that it was planned with
+  std::shared_ptr<const HostedTask> hosted_ TIDELINE_GUARDED_BY(mutex_);       // requests in flight keep theirs
+  std::shared_ptr<const LossyOptions> options_ TIDELINE_GUARDED_BY(mutex_);    // that it was planned with
+  std::optional<FirstStageOption> offered_stage_ TIDELINE_GUARDED_BY(mutex_);  // when it was planned
   bool is_following_offers_ TIDELINE_GUARDED_BY(mutex_) = false;
   bool is_revised_ TIDELINE_GUARDED_BY(mutex_) = false;
   std::optional<Error> failure_ TIDELINE_GUARDED_BY(mutex_);

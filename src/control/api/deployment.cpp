@@ -103,9 +103,10 @@ void note_unused(const Task& task, const TaskCaller& caller) {
     caller.note(
         "requests name no source, so each client carries the `state`: it sends zeros first, and then the previous state outputs");
   if (!task.loaded.variants.empty() && !allows_variants && task.chosen.plan.variant.empty())
-    caller.note("the variants of model.yaml are not used: they need a cluster and a minimum accuracy");
+    caller.note("the variants of model.yaml are not used: they need a minimum accuracy");
   for (const LoadedVariant& variant : task.loaded.variants)
-    if (allows_variants && variant.loaded && variant_profile(task.chosen.profile(), variant.name) == nullptr)
+    if (allows_variants && variant.loaded && !task.spec.cluster.empty() &&
+        variant_profile(task.chosen.profile(), variant.name) == nullptr)
       caller.note(fmt::format("the variant '{}' is not used: a profile has no data for it", variant.name));
 }
 

@@ -12,19 +12,19 @@ EmbeddedNode::EmbeddedNode(TempFolder folder, std::unique_ptr<Engine> engine)
 
 EmbeddedNode::~EmbeddedNode() = default;
 
-Result<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const EngineOptions& given) {
-  EngineOptions engine = given;
-  if (given.is_elastic) engine.threads = 1;
+Result<std::unique_ptr<EmbeddedNode>> EmbeddedNode::start(const EngineChoice& given) {
+  EngineOptions engine = given.options;
+  if (engine.is_elastic) engine.threads = 1;
   TIDELINE_TRY(TempFolder folder, TempFolder::make("tideline-gates"));
-  TIDELINE_TRY(std::unique_ptr<Engine> made, make_engine(engine));
+  TIDELINE_TRY(std::unique_ptr<Engine> made, make_engine(engine, given.device));
   std::unique_ptr<EmbeddedNode> node(new EmbeddedNode(std::move(folder), std::move(made)));
   const Node& self = node->cluster_.nodes.front();
   NodeOptions options;
   options.name = self.name;
   options.listen = {self.host, self.port};
   options.store_folder = node->folder_.path();
-  options.workers = std::max(engine.concurrent_runs, allowed_cores() / engine.threads);
-  options.uses_idle_cores = given.is_elastic;
+  options.workers = std::max(engine.concurrent_runs, given.is_cpu() ? allowed_cores() / engine.threads : 1);
+  options.uses_idle_cores = engine.is_elastic;
   TIDELINE_TRY(node->server_, NodeServer::start(options, node->transport(), node->transport(), *node->engine_));
   return node;
 }

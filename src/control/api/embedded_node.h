@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "core/platform/temp_folder.h"
-#include "models/engine/engine.h"
+#include "models/engine/devices.h"
 #include "models/model/blocks.h"
 #include "net/transport/transport.h"
 #include "planning/cluster/cluster.h"
@@ -17,7 +17,7 @@ class NodeServer;
 
 class EmbeddedNode {
  public:
-  static Result<std::unique_ptr<EmbeddedNode>> start(const EngineOptions& engine);
+  static Result<std::unique_ptr<EmbeddedNode>> start(const EngineChoice& given);
   ~EmbeddedNode();
 
   // With this node alone, at its address on transport().

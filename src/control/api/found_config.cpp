@@ -73,7 +73,8 @@ Status use_config_beside(const TaskCaller& caller, ModelArguments& arguments) {
   return find_config(arguments.model).noise;
 }
 
-Result<FoundConfig> FoundConfig::for_pictures(const TaskCaller& caller, ModelArguments& arguments, const std::string& photo) {
+Result<FoundConfig> FoundConfig::for_pictures(const TaskCaller& caller, ModelArguments& arguments, const std::string& photo,
+                                              bool is_of_camera) {
   FoundConfig found;
   if (arguments.config.empty()) take_config(caller, arguments, fitting_config(arguments));
   if (!arguments.config.empty() || arguments.model == "-") return found;
@@ -82,9 +83,13 @@ Result<FoundConfig> FoundConfig::for_pictures(const TaskCaller& caller, ModelArg
     caller.note(fmt::format("{} is not used: it has no `input` section{}", printable(beside, 400),
                             arguments.shapes.empty() ? "" : " for this --shape"));
   TIDELINE_TRY(const Configured given, configure(arguments));
-  auto reading = read_a_model(
-      arguments.model, {.photo = photo, .shapes = given.shapes, .threads = arguments.threads, .needs_fixed_size = photo.empty()},
-      caller.control.cancel);
+  auto reading = read_a_model(arguments.model,
+                              {.photo = photo,
+                               .shapes = given.shapes,
+                               .threads = arguments.threads,
+                               .needs_fixed_size = photo.empty(),
+                               .has_photo_shape = [&] { return is_of_camera; }},
+                              caller.control.cancel);
   if (!reading && reading.error().reason == ErrorReason::kMissingFeature) return std::move(reading).error();
   if (!reading)
     return with_context(std::move(reading).error(), "image input needs a model.yaml (--config), and none could be generated");
@@ -124,7 +129,8 @@ Result<FoundConfig> FoundConfig::find(const TaskCaller& caller, ModelArguments& 
     }
   }
   const std::string photo = arguments.config.empty() ? first_image(arguments.input) : std::string();
-  TIDELINE_TRY(FoundConfig found, photo.empty() ? Result<FoundConfig>(FoundConfig()) : for_pictures(caller, arguments, photo));
+  TIDELINE_TRY(FoundConfig found,
+               photo.empty() ? Result<FoundConfig>(FoundConfig()) : for_pictures(caller, arguments, photo, live != nullptr));
   found.first_frame_ = std::move(live);
   return found;
 }

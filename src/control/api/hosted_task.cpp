@@ -3,15 +3,29 @@
 #include <utility>
 
 #include "control/api/open_deployment.h"
+#include "models/load/variants.h"
 #include "net/access/node_access.h"
+#include "runtime/deploy/first_stage.h"
 #include "runtime/executors/private_executor.h"
 
 namespace tideline {
 namespace {
 
-EngineOptions engine_of(const TaskSpec& spec) {
+EngineChoice engine_of(const TaskSpec& spec) {
   const ModelArguments& model = spec.inputs.model;
-  return spec.engine.value_or(local_engine(model.has_threads || model.threads > 1 ? model.threads : 0));
+  EngineChoice engine{spec.engine.value_or(local_engine(model.has_threads || model.threads > 1 ? model.threads : 0)),
+                      spec.device};
+  // Only ONNX Runtime's own threads follow the load.
+  if (!engine.is_cpu() && engine.options.is_elastic) engine.options = {.threads = usual_threads(spec.device)};
+  return engine;
+}
+
+Result<std::shared_ptr<const FirstStage>> open_first_stage(const Task& task, const Control& control) {
+  const FirstStageOption* const option = task.first_stage();
+  if (option == nullptr || !task.chosen.cascade) return std::shared_ptr<const FirstStage>();
+  const std::shared_ptr<const LoadedModel>& own = task.spec.choice.first_stage_model;
+  return FirstStage::open(*option, own ? *own : task.loaded, engine_of(task.spec), task.chosen.cascade->passed_max,
+                          control.cancel);
 }
 
 // A dropped frame would reset the state. Without a live input, the frames are files or have callers that wait.
@@ -49,7 +63,7 @@ Result<ModelRoute> HostedTask::route_of(const Task& task, const Hosting& hosting
     return ModelRoute(PrivateRoute{task.two_party});
   }
   if (hosting.fixed != nullptr) return ModelRoute(PlanRoute{hosting.fixed->plan});
-  if (spec.cluster.empty()) return ModelRoute(LocalRoute{engine_of(spec)});
+  if (spec.cluster.empty()) return ModelRoute(LocalRoute{engine_of(spec), task.chosen.plan.variant});
   if (spec.exit_deadline) return ModelRoute(DeadlineRoute{&task.chosen, *spec.exit_deadline, spec.choice.codecs});
   if (!spec.adapts) return ModelRoute(PlanRoute{task.chosen.plan});
   const Millis interval = spec.switch_interval.value_or(adapt::kSwitchIntervalDefault);
@@ -66,8 +80,11 @@ Result<DeployReport> HostedTask::deploy(const Task& task, const Hosting& hosting
   }
   TIDELINE_TRY(embedded_.emplace_back(), EmbeddedNode::start(engine_of(task.spec)));
   const EmbeddedNode& node = *embedded_.back();
+  TIDELINE_TRY(const LoadedModel* runs, variant_of(task.loaded, task.chosen.plan.variant));
+  Plan plan = node.plan_of(runs->chain);
+  plan.variant = runs->variant;
   host = std::make_unique<TaskHost>(task.loaded, node.transport(), options);
-  TIDELINE_CHECK_OK(host->apply({PlanRoute{node.plan_of(task.loaded.chain)}}, node.cluster(), {.cancel = control.cancel}));
+  TIDELINE_CHECK_OK(host->apply({PlanRoute{plan}}, node.cluster(), {.cancel = control.cancel}));
   return DeployReport();
 }
 
@@ -88,13 +105,17 @@ Result<cascade::Cascade> HostedTask::host_second(const Task& first, const Cluste
 Result<std::unique_ptr<HostedTask>> HostedTask::open(const Task& task, const Hosting& hosting, const Control& control) {
   auto hosted = std::make_unique<HostedTask>();
   hosted->transport_ = make_node_transport(task.access);
-  TIDELINE_TRY(hosted->deployed_, hosted->deploy(task, hosting, host_options(task, hosting), control, hosted->first_));
+  TaskHostOptions options = host_options(task, hosting);
+  TIDELINE_TRY(auto stage, hosting.loss_check ? open_first_stage(task, control) : std::shared_ptr<const FirstStage>());
+  if (stage) options.model.first_stage = FirstStagePlace::kBeforeRoutes;
+  TIDELINE_TRY(hosted->deployed_, hosted->deploy(task, hosting, options, control, hosted->first_));
   std::optional<cascade::Cascade> second;
   if (const Task& first = hosting.with_second_of != nullptr ? *hosting.with_second_of : task; first.second) {
     TIDELINE_TRY(const cascade::Cascade cascade, hosted->host_second(first, hosting.nodes, control));
     second.emplace(cascade);
   }
   hosted->executor_ = hosted->first_->open_stream(second);
+  if (hosting.loss_check) hosting.loss_check->use_first_stage(std::move(stage));
   return hosted;
 }
 

@@ -95,14 +95,16 @@ void keep_known_cuts(const Cluster& cluster, TaskSpec& spec) {
 Result<RequestModel> load_for_requests(const TaskSpec& spec, const TaskCaller& caller) {
   const ModelArguments& named = spec.inputs.model;
   if (spec.engine) TIDELINE_CHECK_OK(check_engine_options(*spec.engine));
-  if (spec.cluster.empty() && named.config.empty() && named.input.empty()) return load_uncut_model(named);
-  TIDELINE_TRY(RequestModel model,
-               load_request_model(named, spec.dynamic_shapes, caller.control, spec.choice.cuts, spec.choice.split));
-  if (!spec.cluster.empty() && !model.note.empty()) caller.note(model.note);
+  const bool is_bare = spec.cluster.empty() && named.config.empty() && named.input.empty();
+  if (is_bare && !spec.choice.max_loss && !has_limits_to_plan(spec)) return load_uncut_model(named);
+  auto model = load_request_model(named, spec.dynamic_shapes, caller.control, spec.choice.cuts, spec.choice.split);
+  // drop_unusable_budget() then serves it exactly.
+  if (!model && is_bare && spec.entry == kAtServe && !has_limits_to_plan(spec)) return load_uncut_model(named);
+  if (model && !spec.cluster.empty() && !model->note.empty()) caller.note(model->note);
   return model;
 }
 
-Result<Task> load_plain(TaskSpec spec, const TaskCaller& caller) {
+Result<Task> load_plain(TaskSpec spec, bool is_live, const TaskCaller& caller) {
   ModelArguments& named = spec.inputs.model;
   if (spec.takes_requests()) {
     TIDELINE_TRY(RequestModel model, load_for_requests(spec, caller));
@@ -111,14 +113,14 @@ Result<Task> load_plain(TaskSpec spec, const TaskCaller& caller) {
   }
   FoundConfig config;
   if (const std::string photo = named.config.empty() ? first_image(named.input) : ""; !photo.empty()) {
-    TIDELINE_TRY(config, FoundConfig::for_pictures(caller, named, photo));
+    TIDELINE_TRY(config, FoundConfig::for_pictures(caller, named, photo, is_live));
   }
   TIDELINE_TRY(LoadedModel loaded, load_model(named, caller.control));
   return Task{.spec = std::move(spec), .loaded = std::move(loaded), .config = std::move(config)};
 }
 
-Result<Task> load_with_cuts(TaskSpec spec, const TaskCaller& caller) {
-  const auto load = [&] { return load_plain(spec, caller); };
+Result<Task> load_with_cuts(TaskSpec spec, bool is_live, const TaskCaller& caller) {
+  const auto load = [&] { return load_plain(spec, is_live, caller); };
   // With `profiles_on_nodes`, the library's numbers are those of `plan`.
   if (spec.entry == kAtLibrary && spec.profile_source == ProfileSource::kNode && has_block_number(spec.choice.cuts))
     return load();
@@ -154,7 +156,8 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
     TIDELINE_TRY(live, open_live_input(spec, caller.control));
   }
   if (!spec.is_private && spec.entry != kAtTiles) keep_known_cuts(cluster, spec);
-  TIDELINE_TRY(Task task, spec.is_private ? load_private_task(spec, cluster, known, caller) : load_with_cuts(spec, caller));
+  TIDELINE_TRY(Task task,
+               spec.is_private ? load_private_task(spec, cluster, known, caller) : load_with_cuts(spec, live != nullptr, caller));
   if (const auto warning = subnormal_warning(task.loaded.model)) caller.note(*warning);
   if (spec.choice.max_loss && spec.entry == kAtServe) drop_unusable_budget(task, caller);
   TIDELINE_CHECK_OK(check_task(spec.choice.max_loss ? task.spec : spec, known | features_of(task.loaded)));
@@ -164,7 +167,7 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
   if (live && task.loaded.chain.signal) std::erase(task.loaded.made_up_inputs, task.loaded.chain.signal->tensor);
   // These extract segments again later, when the user may have overwritten the files. A local session has its own copy.
   const bool needs_weights_later =
-      spec.entry == kAtLibrary || (!spec.cluster.empty() && (spec.adapts || spec.choice.max_loss || spec.takes_requests()));
+      spec.entry == kAtLibrary || task.spec.choice.max_loss || (!spec.cluster.empty() && (spec.adapts || spec.takes_requests()));
   if (needs_weights_later && depends_on_its_files(task.loaded.model))
     if (const Status moved = move_weights_to_file(task.loaded.model, large_files_folder()); !moved)
       caller.note(moved.error().message + "; do not overwrite the model's files while it runs, or set TMPDIR to a larger disk");
@@ -177,8 +180,10 @@ Result<std::unique_ptr<Task>> load_task(TaskSpec spec, const TaskCaller& caller,
     // An exact plan might not keep a limit, and --verify keeps its first plan.
     const bool starts_exact = live && !camera::is_video_file(source) && !features_of(spec).has(Feature::kLimit);
     const FirstFit checked = starts_exact ? FirstFit::kWhileRunning : FirstFit::kBeforeStart;
+    // Without nodes it then runs the original model.
+    const FirstFit verified = spec.cluster.empty() ? FirstFit::kWhileRunning : FirstFit::kAlways;
     TIDELINE_CHECK_OK(apply_loss_budget(source, task.spec.inputs.model, task.cluster, task.loaded, task.spec.choice, caller,
-                                        known.has(Feature::kVerify) ? FirstFit::kAlways : checked));
+                                        known.has(Feature::kVerify) ? verified : checked, spec.device));
   }
   task.access = caller.access;
   task.live = std::move(live);

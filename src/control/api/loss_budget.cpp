@@ -14,6 +14,7 @@
 #include "core/platform/memory_ceiling.h"
 #include "core/platform/own_address.h"
 #include "core/platform/source.h"
+#include "models/engine/devices.h"
 #include "models/hub/client.h"
 #include "models/load/config_lookup.h"
 #include "models/load/inputs.h"
@@ -46,13 +47,8 @@ std::string source_identity(const std::string& source) {
 
 // Without its folder.
 Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster, const LoadedModel& loaded,
-                               const PlanChoice& choice) {
+                               const PlanChoice& choice, const std::string& device) {
   TIDELINE_CHECK_OK(check_budget_applies(arguments, loaded));
-  if (cluster.nodes.empty() && !can_follow(loaded.chain))
-    return Error{ErrorCode::kInvalidArgument,
-                 "it needs --cluster for this model: in one process it can only follow a detector's boxes"};
-  if (cluster.nodes.empty() && !choice.may_follow)
-    return Error{ErrorCode::kInvalidArgument, "it needs --cluster with --following off: in one process it can only follow boxes"};
   // Variants are cut like the model.
   arguments.cut_width = loaded.cut_width;
   std::vector<std::string> blocks;
@@ -69,8 +65,7 @@ Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster,
   return LossBudget{.arguments = std::move(arguments),
                     .loaded = {std::shared_ptr<void>(), &loaded},
                     .max_loss = choice.max_loss.value_or(0),
-                    // Only nodes run variants.
-                    .builds_variants = !cluster.nodes.empty(),
+                    .tries_video = picture_tensor(loaded.chain).has_value(),
                     .tries_following = choice.may_follow,
                     .kept_blocks = kept,
                     .returns_results = destination == ResultTo::kSource.place,
@@ -78,17 +73,21 @@ Result<LossBudget> make_budget(ModelArguments arguments, const Cluster& cluster,
                     .has_links = !cluster.links.empty(),
                     .is_steerable = can_follow(loaded.chain),
                     .lacks_memory = !cluster.nodes.empty() &&
-                                    lacks_memory_here(cluster.nodes[static_cast<std::size_t>(cluster.source)], loaded)};
+                                    lacks_memory_here(cluster.nodes[static_cast<std::size_t>(cluster.source)], loaded),
+                    .has_nodes = !cluster.nodes.empty(),
+                    .tries_first_stage = cluster.nodes.empty() ||
+                                         can_run_first_stage(cluster.nodes[static_cast<std::size_t>(cluster.source)], loaded),
+                    .device = device};
 }
 
 Result<std::string> cache_folder_of(const LossBudget& budget, const std::string& scene) {
   if (hub::user_cache_folder().empty())
     return Error{ErrorCode::kInvalidArgument, "there is no folder for the cache: set XDG_CACHE_HOME or HOME to an absolute path"};
   const Chain& chain = budget.loaded->chain;
-  const std::string key =
-      fmt::format("{} {} {} {} {} {} {} {} {} {} {}", chain.model_sha256.hex(), chain.sha256.hex(), budget.max_loss,
-                  budget.threshold().value_or(BoxThreshold()).margin, budget.kept_blocks, budget.tries_video,
-                  budget.builds_variants, budget.has_links, budget.returns_results, budget.tries_following, scene);
+  std::string key = fmt::format("{} {} {} {} {} {} {} {} {} {} {}", chain.model_sha256.hex(), chain.sha256.hex(), budget.max_loss,
+                                budget.threshold().value_or(BoxThreshold()).margin, budget.kept_blocks, budget.tries_video,
+                                budget.builds_variants, budget.has_links, budget.returns_results, budget.tries_following, scene);
+  if (!budget.has_nodes) key += " in this process " + budget.device;
   return lossy_folder(hub::user_cache_folder() + "/tideline/max-loss", key, kFitLife);
 }
 
@@ -100,7 +99,7 @@ bool limits_need_fit(const LossBudget& budget, Limits limits) {
   // The estimate lacks the headers.
   if (const auto upload = take(Objective::kUpload); upload && *upload < 2 * estimated_video_bytes(budget.image_bytes()))
     return true;
-  return budget.builds_variants && std::ranges::any_of(limits.by, [](const auto& limit) { return limit.has_value(); });
+  return budget.has_nodes && std::ranges::any_of(limits.by, [](const auto& limit) { return limit.has_value(); });
 }
 
 Result<LossyOptions> prepared_options(const std::string& source, LossBudget budget, double rate_per_s, const TaskCaller& caller,
@@ -112,7 +111,7 @@ Result<LossyOptions> prepared_options(const std::string& source, LossBudget budg
   if (!needs_fit(lossy) || first_fit == FirstFit::kWhileRunning) return lossy;
   TIDELINE_TRY(SceneFrames frames, read_scene(source, rate_hz, *budget.loaded, caller.control));
   // `plan` shares the cache, and shows every option.
-  const bool may_start_without = std::exchange(budget.is_steerable, false);
+  const bool may_start_without = std::exchange(budget.is_steerable, false) || !budget.has_nodes;
   Result<LossyOptions> fitted = try_lossy_options(budget, std::move(frames), caller.control);
   if (!fitted && may_start_without && fitted.error().code == ErrorCode::kInvalidArgument) {
     caller.note("--max-loss starts without a fit: " + fitted.error().message);
@@ -120,17 +119,20 @@ Result<LossyOptions> prepared_options(const std::string& source, LossBudget budg
   }
   TIDELINE_TRY(lossy, std::move(fitted));
   TIDELINE_CHECK_OK(write_lossy_options(lossy));
-  caller.note(fmt::format("measured {} lossy options; kept for a day in {}", lossy.options.size() + lossy.following.size(),
+  caller.note(fmt::format("measured {} lossy options; kept for a day in {}",
+                          lossy.options.size() + lossy.following.size() + (lossy.first_stage ? 1 : 0),
                           printable(budget.folder, 400)));
   return lossy;
 }
 
 Result<LossyOptions> options_for_requests(Task& task, const LossBudget& budget, const TaskCaller& caller) {
   const TaskSpec& spec = task.spec;
-  if (is_folder(budget.arguments.input) && !first_image(budget.arguments.input).empty() && !task.samples)
-    return prepared_options(budget.arguments.input, budget, spec.choice.rate_per_s, caller);
-  // A program may open one model for several cameras, and nothing tells them apart.
-  if (spec.entry == kAtLibrary) {
+  if (const std::string folder = sample_folder(task); !folder.empty())
+    return prepared_options(folder, budget, spec.choice.rate_per_s, caller,
+                            budget.has_nodes ? FirstFit::kBeforeStart : FirstFit::kWhileRunning);
+  // A program may open one model for several cameras, and nothing tells them apart. A classifier's first stage follows its
+  // inputs.
+  if (spec.entry == kAtLibrary && budget.tries_video && (budget.has_links || budget.threshold())) {
     TIDELINE_TRY(task.lossy_files, TempFolder::make("tideline-lossy"));
     return read_lossy_options(task.lossy_files->path());
   }
@@ -141,7 +143,7 @@ Result<LossyOptions> options_for_requests(Task& task, const LossBudget& budget, 
 Status note_and_use(Result<LossyOptions> fit, const LossBudget& budget, LoadedModel& loaded, PlanChoice& choice,
                     const TaskCaller& caller) {
   if (!fit) return with_context(fit.error(), "--max-loss");
-  if (!budget.starts_unfitted() && fit->options.empty() && needs_fit(*fit))
+  if (!budget.starts_unfitted() && fit->options.empty() && !fit->first_stage && needs_fit(*fit))
     caller.note(fmt::format("results are exact until --max-loss has been measured on {} requests", SceneFrames::kCountMax));
   BudgetOffer offer{with_unfitted_options(budget, std::move(*fit))};
   for (const std::string& note : offer.lossy.notes) caller.note(printable(note, 400));
@@ -153,6 +155,10 @@ Status note_and_use(Result<LossyOptions> fit, const LossBudget& budget, LoadedMo
 }
 
 }  // namespace
+
+bool can_run_first_stage(const Node& source, const LoadedModel& loaded) {
+  return is_own_host(source.host) && EngineChoice{.device = source.device}.is_cpu() && !lacks_memory_here(source, loaded);
+}
 
 bool lacks_memory_here(const Node& source, const LoadedModel& loaded) {
   // As the planner counts it.
@@ -171,11 +177,14 @@ double link_bytes_for(const Cluster& cluster, double rate_hz) {
 
 Status check_budget_applies(const ModelArguments& arguments, const LoadedModel& loaded) {
   const auto unsupported = [](std::string why) { return Error{ErrorCode::kUnsupported, std::move(why)}; };
-  if (!picture_tensor(loaded.chain) || !is_image_cut(loaded.chain, kResizedCut))
-    return unsupported("the model must take images; for others, see `tideline compress`");
+  const bool takes_images = picture_tensor(loaded.chain).has_value();
+  if (loaded.chain.signal || (takes_images && !is_image_cut(loaded.chain, kResizedCut)))
+    return unsupported("the model must take images or tensors; for others, see `tideline compress`");
+  if (loaded.result_parts.empty() || (!takes_images && std::ranges::any_of(loaded.result_parts, &ResultPart::is_assumed)))
+    return unsupported("nothing tells what its results are: say so in model.yaml, as in `results: [{type: embeddings}]`");
   if (!loaded.exits.empty() || features_of(loaded).has(Feature::kNodeGates) || !loaded.chain.state.empty() || loaded.chain.noise)
     return unsupported("it cannot judge a model with exits, feature caches, state or noise");
-  if (loaded.chain.input->batch > 1) return unsupported("it judges single frames: set `batch: 1`");
+  if (takes_images && loaded.chain.input->batch > 1) return unsupported("it judges single frames: set `batch: 1`");
   if (arguments.model == kStandardInput || arguments.config == kStandardInput)
     return unsupported("the model and its config must be files");
   return {};
@@ -211,12 +220,16 @@ void use_loss_budget(const BudgetOffer& offer, LoadedModel& loaded, PlanChoice& 
   std::ranges::stable_sort(loaded.variants, std::greater<>(), &LoadedVariant::accuracy);
   std::optional<double>& limit = choice.question.limits.by[static_cast<std::size_t>(Objective::kAccuracy)];
   limit = std::max(limit.value_or(0), *loaded.accuracy - choice.max_loss.value_or(0));
-  choice.lossy = std::make_shared<const LossyOptions>(lossy);
+  const auto usable = std::make_shared<LossyOptions>(lossy);
+  if (lossy.first_stage && *loaded.accuracy - (1 - lossy.first_stage->agreement) < *limit - 1e-9) usable->first_stage.reset();
+  const bool has_file = usable->first_stage && !usable->first_stage->sha256.empty();
+  choice.first_stage_model = has_file ? offer.variants.at(variant_file(lossy.folder, *lossy.first_stage)) : nullptr;
+  choice.lossy = usable;
 }
 
 Status apply_loss_budget(const std::string& source, const ModelArguments& arguments, const Cluster& cluster, LoadedModel& loaded,
-                         PlanChoice& choice, const TaskCaller& caller, FirstFit first_fit) {
-  auto budget = make_budget(arguments, cluster, loaded, choice);
+                         PlanChoice& choice, const TaskCaller& caller, FirstFit first_fit, const std::string& device) {
+  auto budget = make_budget(arguments, cluster, loaded, choice, device);
   if (!budget) return with_context(budget.error(), "--max-loss");
   choice.sends_pixels = is_live_input(source) && !frame_scale(loaded).empty();
   if (first_fit == FirstFit::kAlways) budget->is_steerable = false;
@@ -230,9 +243,16 @@ Status apply_loss_budget(Task& task, const TaskCaller& caller) {
   return note_and_use(options_for_requests(task, *budget, caller), *budget, task.loaded, task.spec.choice, caller);
 }
 
+std::string sample_folder(const Task& task) {
+  const std::string& input = task.spec.inputs.model.input;
+  if (!task.spec.takes_requests() || !is_folder(input)) return "";
+  const auto files = input_files(task.loaded, input);
+  return files && files->size() >= SceneFrames::kCountMin ? input : "";
+}
+
 Result<LossBudget> budget_of(const Task& task) {
   const TaskSpec& spec = task.spec;
-  TIDELINE_TRY(LossBudget budget, make_budget(spec.inputs.model, task.cluster, task.loaded, spec.choice));
+  TIDELINE_TRY(LossBudget budget, make_budget(spec.inputs.model, task.cluster, task.loaded, spec.choice, spec.device));
   // Both would carry traces of one client's image into the result of another.
   if (spec.is_shared) budget.is_steerable = budget.tries_video = budget.tries_following = false;
   if (spec.choice.lossy) budget.folder = spec.choice.lossy->folder;

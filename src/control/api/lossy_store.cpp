@@ -65,6 +65,7 @@ void from_json(const nlohmann::json& json, FollowingOption& following) {
   if (json.contains("strict")) following.strict = json.at("strict").get<double>();
 }
 
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(FirstStageOption, variant, sha256, time, agreement, noise, threshold, passed)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(LossyOptions, options, host, whole_ms, notes, rate_hz, fitted_ms)
 
 namespace {
@@ -73,15 +74,24 @@ constexpr int kLossyStoreVersion = 1;
 
 std::string options_file(const std::string& folder) { return folder + "/options.json"; }
 
+bool has_file(const std::string& folder, const auto& option) {
+  const auto onnx = read_file(variant_file(folder, option), limits::kModelFileBytesMax);
+  return onnx && sha256(*onnx).hex() == option.sha256;
+}
+
+bool is_intact(const std::string& folder, const FirstStageOption& option) {
+  if (std::min({option.time, option.agreement, option.noise, option.threshold, option.passed}) < 0) return false;
+  if (std::max({option.time, option.agreement, option.passed}) > 1) return false;
+  return option.variant == kBfloat16Option ? option.sha256.empty() : option.variant == kInt8Option && has_file(folder, option);
+}
+
 bool is_intact(const std::string& folder, const LossyOption& option) {
   if (!option.is_within_budget) return true;
   if (std::min({option.bytes, option.encode_ms, option.decode_ms, option.agreement, option.growth}) < 0) return false;
   if (std::max(option.agreement, option.growth) > 1 || option.bytes > static_cast<double>(limits::kModelFileBytesMax))
     return false;
   if (!option.codec.empty() && !find_hop_codec(option.codec)) return false;
-  if (option.variant.empty()) return true;
-  const auto onnx = read_file(variant_file(folder, option), limits::kModelFileBytesMax);
-  return is_name(option.variant) && onnx && sha256(*onnx).hex() == option.sha256;
+  return option.variant.empty() || (is_name(option.variant) && has_file(folder, option));
 }
 
 }  // namespace
@@ -109,11 +119,13 @@ LossyOptions read_lossy_options(const std::string& folder) {
         json.get_to(lossy);
         lossy.is_complete = json.value("is_complete", true);
         if (json.contains("following")) json.at("following").get_to(lossy.following);
+        if (json.contains("first_stage")) lossy.first_stage = json.at("first_stage").get<FirstStageOption>();
       }
   } catch (const nlohmann::json::exception&) {
     lossy = {};
   }
   if (!std::ranges::all_of(lossy.options, [&](const LossyOption& option) { return is_intact(folder, option); })) lossy = {};
+  if (lossy.first_stage && !is_intact(folder, *lossy.first_stage)) lossy = {};
   lossy.folder = folder;
   return lossy;
 }
@@ -121,12 +133,15 @@ LossyOptions read_lossy_options(const std::string& folder) {
 Status write_lossy_options(const LossyOptions& lossy) {
   // Nodes may still be fetching the previous ones.
   std::set<std::filesystem::path> used;
-  for (const LossyOptions& each : {lossy, read_lossy_options(lossy.folder)})
+  for (const LossyOptions& each : {lossy, read_lossy_options(lossy.folder)}) {
     for (const LossyOption& option : each.options) used.insert(variant_file(lossy.folder, option));
+    if (each.first_stage) used.insert(variant_file(lossy.folder, *each.first_stage));
+  }
   nlohmann::json json = lossy;
   json["version"] = kLossyStoreVersion;
   json["is_complete"] = lossy.is_complete;
   json["following"] = lossy.following;
+  if (lossy.first_stage) json["first_stage"] = *lossy.first_stage;
   Status written =
       write_file_atomic(options_file(lossy.folder), json.dump(1, ' ', false, nlohmann::json::error_handler_t::replace));
   std::error_code ignored;

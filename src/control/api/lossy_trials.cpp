@@ -10,6 +10,7 @@
 
 #include "control/api/following_trial.h"
 #include "control/api/lossy_store.h"
+#include "control/api/quick_trials.h"
 #include "control/api/unfitted_options.h"
 #include "core/base/frozen_costs.h"
 #include "core/base/quantities.h"
@@ -22,6 +23,7 @@
 #include "models/compress/run/level_search.h"
 #include "models/compress/run/methods.h"
 #include "models/input/input_steps.h"
+#include "models/load/sample_picture.h"
 #include "planning/measure/bench.h"
 #include "planning/measure/nominal_times.h"
 #include "planning/plan/image_cuts.h"
@@ -56,15 +58,6 @@ constexpr double kAmpleLinkFactor = 2;
 constexpr Bytes kHeldOutBytesMax = Bytes{512} << 20U;
 // Held-out frames in which the original finds something.
 constexpr std::uint64_t kEvidenceFramesMin = 20;
-// A trial ends early from here on, once it is clearly outside the budget.
-constexpr std::size_t kTrialFramesMin = 16;
-// int8 is combined with other options only if it leaves at most this part of the model's time.
-constexpr double kInt8TimeMax = 0.85;
-// If int8 on all layers fails the budget and leaves more, the search ends: the safer levels are slower still.
-constexpr double kFailedInt8TimeMax = 0.8;
-// Of the original's time, while costs are frozen.
-constexpr double kNominalInt8Time = 1;
-constexpr std::size_t kTimedFrames = 8;
 // Streams are also measured on every so many frames.
 constexpr std::size_t kSparseStep = 4;
 
@@ -103,6 +96,39 @@ double streamed_bytes(const std::vector<Tensor>& codes, std::size_t step) {
   }
   return bytes / packets;
 }
+
+// Variants are built from the files, and a task keeps the model that it has loaded. Adds a note if they differ.
+bool has_same_files(const LossBudget& budget, const ModelArguments& arguments, LossyOptions& found, const Control& control) {
+  const auto now = load_camera_model(arguments, control);
+  if (now && now->chain.model_sha256 == budget.loaded->chain.model_sha256 && has_config_of(*now, *budget.loaded)) return true;
+  found.notes.emplace_back("no int8 or bottleneck: the model's files have changed since it was loaded");
+  return false;
+}
+
+// For a model whose inputs are neither coded nor followed, so that only a quicker form of it can save anything.
+class QuickModelsFit final : public LossyFit {
+ public:
+  QuickModelsFit(LossBudget budget, RequestSample sample, Control control)
+      : budget_(std::move(budget)), sample_(std::move(sample)), control_(std::move(control)) {
+    found_ = {.folder = budget_.folder, .is_complete = false};
+  }
+
+  Status try_quick_options() override { return {}; }
+  Status try_slow_options() override {
+    if (budget_.builds_variants && has_same_files(budget_, budget_.arguments, found_, control_))
+      TIDELINE_CHECK_OK(try_quick_models(budget_, budget_.arguments, sample_, found_, control_));
+    found_.fitted_ms = wall_ms();
+    found_.is_complete = true;
+    return control_.check();
+  }
+  const LossyOptions& found() const override { return found_; }
+
+ private:
+  const LossBudget budget_;
+  const RequestSample sample_;
+  const Control control_;
+  LossyOptions found_;
+};
 
 class LossyTrials final : public LossyFit {
  public:
@@ -178,15 +204,8 @@ class LossyTrials final : public LossyFit {
       reference_.push_back(std::move(result));
       return true;
     }));
-    found_.host = host_of_costs(host_name());
-    found_.whole_ms = Millis(thread_cpu_time() - before).count() / static_cast<double>(images_.size());
-    if (costs_are_frozen()) found_.whole_ms = nominal_time(loaded_.chain, 0, loaded_.chain.block_count() - 1).count();
-    if (own.frames() >= kEvidenceFramesMin) return {};
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format(
-            "the model finds nothing in {} of {} frames, so they cannot show a loss: it needs a scene with its usual objects",
-            images_.size() - own.frames(), images_.size())};
+    note_whole_time(loaded_, (thread_cpu_time() - before) / images_.size(), found_);
+    return check_evidence(own, images_.size());
   }
 
   Status resize_frames() {
@@ -293,34 +312,7 @@ class LossyTrials final : public LossyFit {
 
   // Returns whether it is within the budget.
   bool record(LossyOption option, const SceneAgreement& agreement) {
-    const MeasuredAgreement measured = measured_agreement("", agreement, loaded_.labels);
-    option.agreement = measured.overall;
-    option.strict = measured.strict;
-    option.is_within_budget = agreement.is_within(budget_.max_loss);
-    if (measured.of_worst_class < 1 - budget_.max_loss)
-      option.failed_class = fmt::format("{}: {:.1f} %", measured.worst_class, 100 * measured.of_worst_class);
-    return found_.options.emplace_back(std::move(option)).is_within_budget;
-  }
-
-  // Its time over the original's. They take turns, because a machine's speed drifts.
-  Result<double> relative_time(const LoadedModel& model) {
-    SegmentBench bench(*loaded_.engine, loaded_.model, loaded_.chain, &control_.cancel);
-    TIDELINE_TRY(SegmentBench::Tail original, load_behind_resize(loaded_, bench));
-    std::vector<Tensor> inputs;
-    inputs.push_back({images_.front().spec, Buffer::copy_of(images_.front().data.span())});
-    inputs[0].spec.name = loaded_.chain.cuts[kResizedCut].tensors[picture_].name;
-    std::vector<double> ratios;
-    LossyOption plain;
-    Nanos mark = thread_cpu_time();
-    TIDELINE_CHECK_OK(run_frames(model, plain, [&](std::size_t, const std::vector<Tensor>&) {
-      const Nanos between = thread_cpu_time();
-      const bool has_run = original.run(inputs).has_value();
-      const Nanos start = std::exchange(mark, thread_cpu_time());
-      ratios.push_back(Millis(between - start) / Millis(std::max(mark - between, Nanos(1))));
-      return has_run && ratios.size() < kTimedFrames;
-    }));
-    std::ranges::sort(ratios);
-    return measured_or_frozen(ratios[ratios.size() / 2], kNominalInt8Time);
+    return found_.options.emplace_back(judged(std::move(option), agreement, budget_)).is_within_budget;
   }
 
   // Measures the growth of a video. REQUIRES: its trial has just reached the last frame, from which this goes back.
@@ -413,14 +405,21 @@ class LossyTrials final : public LossyFit {
     return kAmpleLinkFactor * best->bytes <= budget_.link_bytes ? sent + ", and the links have room for that" : "";
   }
 
+  Status try_int8() {
+    TIDELINE_TRY(const RequestSample requests, sample_requests(scene_, loaded_));
+    TIDELINE_TRY(const std::optional<Int8Variant> int8, try_quick_models(budget_, arguments_, requests, found_, control_));
+    if (int8) try_following(option_name(int8->option), int8->results);
+    if (int8 || found_.first_stage) TIDELINE_CHECK_OK(offer());
+    has_fast_int8_ = int8 && int8->is_quicker;
+    if (!int8 || !has_fast_int8_ || passed_.empty()) return {};
+    TIDELINE_TRY(const LoadedModel variant, load_model_bytes(int8->onnx, "int8.onnx", arguments_, control_));
+    for (const Ladder& ladder : passed_) TIDELINE_CHECK_OK(try_ladder(variant, int8->option, ladder));
+    return {};
+  }
+
   Status try_variants() {
-    // They are built from the files, and a task keeps the model that it has loaded.
-    if (const auto now = load_model(arguments_, control_);
-        !now || now->chain.model_sha256 != loaded_.chain.model_sha256 || !has_config_of(*now, loaded_)) {
-      found_.notes.emplace_back("no int8 or bottleneck: the model's files have changed since it was loaded");
-      return control_.check();
-    }
-    TIDELINE_CHECK_OK(try_methods({"int8"}));
+    if (!has_same_files(budget_, arguments_, found_, control_)) return control_.check();
+    TIDELINE_CHECK_OK(try_int8());
     if (!budget_.has_links) return {};
     if (const std::string why = why_no_bottleneck(); !why.empty()) {
       found_.notes.push_back("no bottleneck: " + why);
@@ -465,12 +464,6 @@ class LossyTrials final : public LossyFit {
       const std::string hash = sha256(onnx).hex();
       TIDELINE_TRY(const SceneAgreement agreement, measure(level, option, results[hash] = FrameResults()));
       levels.insert_or_assign(hash, agreement);
-      if (name == "int8" && levels.size() == 1 && !agreement.is_within(limit)) {
-        TIDELINE_TRY(const double time, relative_time(level));
-        if (time > kFailedInt8TimeMax)
-          return Error{ErrorCode::kInvalidArgument,
-                       fmt::format("on all layers it is outside the budget, and still takes {:.0f} % of the time", 100 * time)};
-      }
       // A method before the last gets a part of the budget, which so few frames could not prove. It is more than an equal
       // part, because two methods mostly lose the same uncertain boxes.
       return agreement.is_within(budget_.max_loss) && agreement.overall() >= 1 - (limit + budget_.max_loss) / 2;
@@ -492,9 +485,6 @@ class LossyTrials final : public LossyFit {
     TIDELINE_CHECK_OK(write_file_atomic(variant_file(budget_.folder, option), outcome.onnx));
     try_following(option_name(option), results.at(option.sha256));
     TIDELINE_CHECK_OK(offer());
-    if (outcome.cut || measured_or_frozen(outcome.after.time / outcome.before.time, kNominalInt8Time) > kInt8TimeMax) return true;
-    has_fast_int8_ = true;
-    for (const Ladder& ladder : passed_) TIDELINE_CHECK_OK(try_ladder(variant, option, ladder));
     return true;
   }
 
@@ -525,9 +515,39 @@ bool has_config_of(const LoadedModel& model, const LoadedModel& original) {
          model.gates == original.gates;
 }
 
-Bytes LossBudget::image_bytes() const { return loaded->chain.cuts[kResizedCut].bytes; }
+Status check_evidence(const SceneAgreement& own, std::size_t frames) {
+  if (own.frames() >= kEvidenceFramesMin) return {};
+  return Error{
+      ErrorCode::kInvalidArgument,
+      fmt::format(
+          "the model finds nothing in {} of {} frames, so they cannot show a loss: it needs a scene with its usual objects",
+          frames - own.frames(), frames)};
+}
+
+void note_whole_time(const LoadedModel& loaded, Millis measured, LossyOptions& found) {
+  found.host = host_of_costs(host_name());
+  found.whole_ms = measured_or_frozen(measured, nominal_time(loaded.chain, 0, loaded.chain.block_count() - 1)).count();
+}
+
+LossyOption judged(LossyOption option, const SceneAgreement& agreement, const LossBudget& budget) {
+  const MeasuredAgreement measured = measured_agreement("", agreement, budget.loaded->labels);
+  option.agreement = measured.overall;
+  option.strict = measured.strict;
+  option.is_within_budget = agreement.is_within(budget.max_loss);
+  if (measured.of_worst_class < 1 - budget.max_loss)
+    option.failed_class = fmt::format("{}: {:.1f} %", measured.worst_class, 100 * measured.of_worst_class);
+  return option;
+}
+
+Bytes LossBudget::image_bytes() const { return picture_tensor(loaded->chain) ? loaded->chain.cuts[kResizedCut].bytes : 0; }
 
 Result<std::unique_ptr<LossyFit>> LossyFit::open(LossBudget budget, SceneFrames frames, Control control, Offer offer) {
+  const bool may_follow = budget.tries_following && !budget.starts_unfitted() && can_follow(budget.loaded->chain);
+  if (!picture_tensor(budget.loaded->chain) || (!budget.has_links && !may_follow)) {
+    TIDELINE_TRY(RequestSample sample, sample_requests(std::move(frames), *budget.loaded));
+    TIDELINE_CHECK_OK(make_lossy_folder(budget.folder));
+    return std::unique_ptr<LossyFit>(std::make_unique<QuickModelsFit>(std::move(budget), std::move(sample), std::move(control)));
+  }
   TIDELINE_TRY(SceneSample scene, sample_scene(std::move(frames)));
   TIDELINE_CHECK_OK(make_lossy_folder(budget.folder));
   return std::unique_ptr<LossyFit>(

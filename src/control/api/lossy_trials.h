@@ -1,4 +1,4 @@
-// Builds the lossy options of an image model, and judges each on a scene's held-out frames against the original.
+// Builds the lossy options of a model, and judges each on a scene's held-out frames against the original.
 #pragma once
 
 #include <functional>
@@ -13,7 +13,7 @@ namespace tideline {
 // One model on one scene.
 struct LossBudget {
   ModelArguments arguments;
-  // Made from `arguments`, and has a picture_tensor(). It keeps their temporary files, or outlives the budget's users.
+  // Made from `arguments`. It keeps their temporary files, or outlives the budget's users.
   std::shared_ptr<const LoadedModel> loaded;
   double max_loss = 0;
   std::string folder;           // lossy_folder()
@@ -28,13 +28,16 @@ struct LossBudget {
   bool is_steerable = false;    // a detector on a camera's frames, whose results are checked while it runs
   bool is_in_fleet = false;
   bool lacks_memory = false;  // This process is on a gateway that cannot hold the model.
+  bool has_nodes = true;      // false: the model runs in this process, where only a first stage can be quicker
+  bool tries_first_stage = false;
+  std::string device = {};  // of this process; empty: the CPU
 
   // Whether it runs with unfitted_options.h, and is fitted only if it lacks capacity.
   bool starts_unfitted() const { return is_steerable && max_loss > 0 && (!has_links || (tries_video && kept_blocks == 0)); }
   bool steers_video() const { return starts_unfitted() && has_links; }
   // It then has no fit either.
   bool checks_on_server() const { return lacks_memory && steers_video() && returns_results; }
-  // At the model's size.
+  // At the model's size. 0: it takes no images.
   Bytes image_bytes() const;
   // By which boxes are judged.
   std::optional<BoxThreshold> threshold() const {
@@ -42,6 +45,15 @@ struct LossBudget {
     return own && !returns_results ? own->with_margin(0) : own;
   }
 };
+
+// A trial ends early from here on, once it is clearly outside the budget.
+inline constexpr std::size_t kTrialFramesMin = 16;
+// kInvalidArgument if the original's results, compared with themselves, have too little in them to show a loss.
+Status check_evidence(const SceneAgreement& own, std::size_t frames);
+// Sets LossyOptions::host and whole_ms.
+void note_whole_time(const LoadedModel& loaded, Millis measured, LossyOptions& found);
+// The option with the outcome of its trial.
+LossyOption judged(LossyOption option, const SceneAgreement& agreement, const LossBudget& budget);
 
 // Whether the two prepare their images and results alike.
 bool has_config_of(const LoadedModel& model, const LoadedModel& original);

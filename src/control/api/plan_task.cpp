@@ -20,6 +20,7 @@
 #include "models/load/real_inputs.h"
 #include "models/load/sample_picture.h"
 #include "models/model/weight_file.h"
+#include "planning/choose/cascade_choice.h"
 #include "planning/choose/choose_again.h"
 #include "planning/choose/lossy_options.h"
 #include "planning/choose/saved_plan.h"
@@ -42,6 +43,9 @@ PlanChoice choice_of(const Task& task) {
   if (choice.lossy) {
     const auto usable = std::make_shared<LossyOptions>(*choice.lossy);
     task.refused_video.remove_from(*usable);
+    // This process is not slowed down with the source that it would stand for.
+    const Node& source = task.cluster.nodes[static_cast<std::size_t>(task.cluster.source)];
+    if (spec.profile_source == ProfileSource::kEmulation && source.slowdown > 1) usable->first_stage.reset();
     choice.lossy = usable;
   }
   choice.overlaps_runs = spec.in_flight > 1 && !spec.takes_requests();
@@ -116,8 +120,7 @@ bool takes_kept_profiles(const Task& task) {
 bool needs_source_profile(const Task& task) {
   using enum Feature;
   const Features features = features_of(task.spec) | features_of(task.loaded);
-  const bool has_limit = std::ranges::any_of(task.spec.choice.question.limits.by, [](auto limit) { return limit.has_value(); });
-  return has_limit || features.has(kLeakageLimit) || features.has(kKeepOnSource) || features.has(kNoise) ||
+  return has_limits_to_plan(task.spec) || features.has(kLeakageLimit) || features.has(kKeepOnSource) || features.has(kNoise) ||
          task.cluster.nodes[static_cast<std::size_t>(task.cluster.source)].memory_bytes.has_value();
 }
 
@@ -142,18 +145,40 @@ Result<bool> keep_on_source_node(Task& task) {
   return true;
 }
 
+// Under limits, the planner chooses among the variants and exits of model.yaml, by this machine's times.
+Status choose_within_limits(Task& task, const TaskCaller& caller) {
+  Cluster here = this_machine();
+  here.nodes.front().device = task.spec.device;
+  PlanChoice choice = task.spec.choice;
+  choice.tiles = "off";
+  PlanInputArguments inputs = task.spec.inputs;
+  inputs.measures_here = true;
+  TIDELINE_TRY(const PlanAnswer best, choose_plan(choice, inputs, &task.loaded, here, caller.control));
+  if (!best.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(best.why_not)};
+  task.chosen.plan.variant = best.plan.variant;
+  task.chosen.plan.exit = best.plan.exit;
+  return {};
+}
+
+// In this process, or by two parties.
+Status plan_without_nodes(Task& task, const TaskCaller& caller) {
+  const TaskSpec& spec = task.spec;
+  task.chosen.plan.planner = spec.is_private ? "private" : "local";
+  if (const auto& lossy = spec.choice.lossy; lossy && lossy->first_stage)
+    task.chosen.cascade = CascadePlan{.passed_max = passed_max_alone(lossy->first_stage->time), .is_chosen = true};
+  if (!spec.is_private && !spec.choice.max_loss && has_limits_to_plan(spec)) return choose_within_limits(task, caller);
+  std::string exit = spec.choice.exit;
+  if (!spec.choice.plan.empty()) {
+    TIDELINE_TRY(exit, exit_of_local_plan(spec.choice.plan, task.loaded));
+  }
+  if (!exit.empty()) task.chosen.plan.exit = exit;
+  return leave_by(task.loaded, exit);
+}
+
 // `profiled`: an earlier plan whose profiles are used.
 Status plan_model(Task& task, const TaskCaller& caller, const PlanAnswer* profiled = nullptr) {
   const TaskSpec& spec = task.spec;
-  if (spec.is_private || spec.cluster.empty()) {
-    task.chosen.plan.planner = spec.is_private ? "private" : "local";
-    std::string exit = spec.choice.exit;
-    if (!spec.choice.plan.empty()) {
-      TIDELINE_TRY(exit, exit_of_local_plan(spec.choice.plan, task.loaded));
-    }
-    if (!exit.empty()) task.chosen.plan.exit = exit;
-    return leave_by(task.loaded, exit);
-  }
+  if (spec.is_private || spec.cluster.empty()) return plan_without_nodes(task, caller);
   if (caller.starts_on_source) {
     TIDELINE_TRY(const bool has_plan, keep_on_source_node(task));
     if (has_plan) return {};
@@ -193,6 +218,7 @@ Status plan_model(Task& task, const TaskCaller& caller, const PlanAnswer* profil
   if (!task.chosen.why_not.empty()) return Error{ErrorCode::kInfeasible, describe(task.chosen.why_not)};
   if (task.chosen.plan.tiling && spec.takes_requests() && has_open_inputs(task.loaded))
     return Error{ErrorCode::kUnsupported, "tiles and strips need inputs of one size: set `shapes`, or use a plan with cuts"};
+  if (const auto& cascade = task.chosen.cascade; cascade && cascade->is_chosen) task.chosen.question = cascade->question;
   // It has the power that was measured with the profiles.
   if (spec.profile_source != ProfileSource::kEmulation) task.cluster = std::move(planned);
   settle_standby(task, caller);
@@ -208,6 +234,7 @@ Result<Task> load_second(const Task& first, const TaskCaller& caller) {
       .cluster = given.is_private ? "" : given.cluster,
       .profile_source = given.profile_source == ProfileSource::kNodeQuickly ? ProfileSource::kNode : given.profile_source,
       .engine = given.engine,
+      .device = given.device,
       .timeout = given.timeout,
       .adapts = given.adapts,
       .switch_interval = given.switch_interval};

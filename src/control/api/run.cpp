@@ -535,7 +535,9 @@ Result<RunReport> run_requests(RunSettings settings, const Task& task, Hosting h
       report.notes.emplace_back("the agreement is not yet measured: no frame with objects was checked");
     for (const MeasuredAgreement& breach : hosting.loss_check->breaches())
       report.notes.push_back(
-          fmt::format("some results were outside the budget until their option was withdrawn: {}", breach.text()));
+          breach.passed
+              ? breach.withdrawal_text() + ": it was withdrawn"
+              : fmt::format("some results were outside the budget until their option was withdrawn: {}", breach.text()));
   }
   report.gates = model.tally()->counts();
   for (std::string& note : model.notes()) report.notes.push_back(std::move(note));

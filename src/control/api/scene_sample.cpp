@@ -6,6 +6,7 @@
 #include "core/image/image.h"
 #include "core/platform/files.h"
 #include "runtime/camera/camera.h"
+#include "runtime/gating/following.h"
 #include "runtime/pipeline/live_input.h"
 #include "runtime/pipeline/scaled_input.h"
 
@@ -45,12 +46,41 @@ Result<SceneFrames> record_frames(const std::string& address, double rate_hz, co
 Result<SceneFrames> read_frames(const std::string& folder, const LoadedModel& loaded) {
   TIDELINE_TRY(const std::vector<std::string> paths, input_files(loaded, folder));
   SceneFrames frames;
-  for (std::size_t i = 0; i < paths.size() && !frames.is_full(); ++i) {
-    TIDELINE_TRY(std::string file, read_file(paths[i], limits::kImageFileBytesMax));
-    if (const auto info = image_info(std::as_bytes(std::span(file))); !info) return with_context(info.error(), paths[i]);
+  // A detector's frames may be a sequence. Other folders are often sorted by class.
+  const std::size_t count = std::min(paths.size(), SceneFrames::kCountMax);
+  const std::size_t span = can_follow(loaded.chain) ? count : paths.size();
+  for (std::size_t i = 0; i < count && !frames.is_full(); ++i) {
+    const std::string& path = paths[i * span / count];
+    if (!picture_tensor(loaded.chain)) {
+      TIDELINE_TRY(std::vector<Tensor> inputs, read_input(loaded, path));
+      frames.add(std::move(inputs));
+      continue;
+    }
+    TIDELINE_TRY(std::string file, read_file(path, limits::kImageFileBytesMax));
+    if (const auto info = image_info(std::as_bytes(std::span(file))); !info) return with_context(info.error(), path);
     frames.add(std::move(file));
   }
   return frames;
+}
+
+// How many of them are fitted to.
+Result<std::size_t> fitted_count_of(const SceneFrames& frames) {
+  if (frames.count() >= SceneFrames::kCountMin) return frames.count() * 3 / 8;
+  return Error{
+      ErrorCode::kInvalidArgument,
+      fmt::format(
+          "expected at least {} frames, found {}: it takes up to {} a second from a camera or video, or a folder of inputs",
+          SceneFrames::kCountMin, frames.count(), SceneFrames::kRateMax)};
+}
+
+Result<std::vector<SharedInputs>> requests_in(const TempFolder& folder, const LoadedModel& loaded) {
+  TIDELINE_TRY(const std::vector<std::string> paths, input_files(loaded, folder.path()));
+  std::vector<SharedInputs> requests;
+  for (const std::string& path : paths) {
+    TIDELINE_TRY(std::vector<Tensor> inputs, read_input(loaded, path));
+    requests.push_back(share_inputs(std::move(inputs)));
+  }
+  return requests;
 }
 
 }  // namespace
@@ -63,13 +93,8 @@ Result<SceneFrames> read_scene(const std::string& source, double rate_hz, const 
 }
 
 Result<SceneSample> sample_scene(SceneFrames frames) {
-  const std::size_t count = frames.files.size(), fitted_count = count * 3 / 8;
-  if (count < SceneFrames::kCountMin)
-    return Error{
-        ErrorCode::kInvalidArgument,
-        fmt::format(
-            "expected at least {} frames, found {}: it takes up to {} a second from a camera or video, or a folder of images",
-            SceneFrames::kCountMin, count, SceneFrames::kRateMax)};
+  const std::size_t count = frames.files.size();
+  TIDELINE_TRY(const std::size_t fitted_count, fitted_count_of(frames));
   TIDELINE_TRY(TempFolder fitted, TempFolder::make("tideline-fitted"));
   TIDELINE_TRY(TempFolder held_out, TempFolder::make("tideline-held-out"));
   TIDELINE_TRY(TempFolder few, TempFolder::make("tideline-held-out"));
@@ -82,6 +107,23 @@ Result<SceneSample> sample_scene(SceneFrames frames) {
       TIDELINE_CHECK_OK(write_file_atomic(few.path() + name, file));
   }
   return SceneSample{std::move(fitted), std::move(held_out), std::move(few), frames.rate_hz};
+}
+
+Result<RequestSample> sample_requests(SceneFrames frames, const LoadedModel& loaded) {
+  TIDELINE_TRY(const std::size_t fitted_count, fitted_count_of(frames));
+  std::vector<SharedInputs> all = std::move(frames.tensors);
+  for (std::string& file : frames.files) {
+    TIDELINE_TRY(std::vector<Tensor> inputs, read_input_bytes(loaded, std::exchange(file, {}), "a sampled frame"));
+    all.push_back(share_inputs(std::move(inputs)));
+  }
+  const auto first_held_out = all.begin() + static_cast<std::ptrdiff_t>(fitted_count);
+  return RequestSample{{all.begin(), first_held_out}, {first_held_out, all.end()}};
+}
+
+Result<RequestSample> sample_requests(const SceneSample& scene, const LoadedModel& loaded) {
+  TIDELINE_TRY(std::vector<SharedInputs> fitted, requests_in(scene.fitted, loaded));
+  TIDELINE_TRY(std::vector<SharedInputs> held_out, requests_in(scene.held_out, loaded));
+  return RequestSample{std::move(fitted), std::move(held_out)};
 }
 
 }  // namespace tideline

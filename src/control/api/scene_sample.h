@@ -16,9 +16,17 @@ struct SceneSample {
   double rate_hz = 0;
 };
 
-// `source`: a camera, a video or a folder of images.
+// The same in memory, as the tensors of cut 0.
+struct RequestSample {
+  std::vector<SharedInputs> fitted;
+  std::vector<SharedInputs> held_out;
+};
+
+// `source`: a camera, a video or a folder of inputs.
 Result<SceneFrames> read_scene(const std::string& source, double rate_hz, const LoadedModel& loaded, const Control& control);
-// kInvalidArgument if they are too few.
+// kInvalidArgument if they are too few. The first REQUIRES images.
 Result<SceneSample> sample_scene(SceneFrames frames);
+Result<RequestSample> sample_requests(SceneFrames frames, const LoadedModel& loaded);
+Result<RequestSample> sample_requests(const SceneSample& scene, const LoadedModel& loaded);
 
 }  // namespace tideline

@@ -14,6 +14,7 @@
 #include "control/api/caller.h"
 #include "control/api/found_config.h"
 #include "net/access/node_access.h"
+#include "planning/choose/lossy_options.h"
 #include "planning/choose/refused_video.h"
 #include "planning/task/task_spec.h"
 #include "runtime/pipeline/live_input.h"
@@ -41,6 +42,12 @@ struct Task {
   bool lacks_node_profile = false;  // A node could not be asked, so this host's profile stands for its own.
   // If short profiles were used: has the nodes start the full measurement. That disturbs the times of a run, so call it after.
   std::function<void()> refine = {};
+
+  // The one that the plan uses; null: none.
+  const FirstStageOption* first_stage() const {
+    const bool has_one = chosen.cascade && chosen.cascade->is_chosen && spec.choice.lossy && spec.choice.lossy->first_stage;
+    return has_one ? &*spec.choice.lossy->first_stage : nullptr;
+  }
 };
 
 // Checks the options, resolves the names, waits for a live source's first frame, and loads the model. Contacts no node.

@@ -48,6 +48,7 @@ LossyOptions with_unfitted_options(const LossBudget& budget, LossyOptions fit) {
   fit.following.push_back({.option = "", .frames = 1});
   for (const LossyOption& option : fit.options)
     if (option.is_within_budget) fit.following.push_back({.option = option_name(option), .frames = 1});
+  if (fit.first_stage) fit.following.push_back({.option = fit.first_stage->variant, .frames = 1});
   return fit;
 }
 

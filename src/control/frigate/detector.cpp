@@ -51,9 +51,10 @@ Result<OpenedModel<Detector>> Detector::open(const ModelPaths& paths, const Vari
     model.config = folder->path() + "/model.yaml";
     TIDELINE_CHECK_OK(write_file_atomic(model.config, setup.generated_config));
   }
-  TaskSpec task{.entry = kAtDetector, .engine = local_engine(options.threads), .is_shared = true};
+  TaskSpec task = options.task.cluster.empty() ? options.task : TaskSpec{.entry = kAtDetector};
+  task.engine = local_engine(options.threads);
+  task.is_shared = true;
   task.inputs.model = model;
-  if (options.task.cluster.empty()) task.choice.plan = options.task.choice.plan;
   TIDELINE_TRY(Deployment local, open_deployment(task, {.control = {.cancel = cancel}}));
   for (std::size_t i = 0; local.image_input() && i < local.inputs().size(); ++i)
     if (const TensorSpec& spec = local.inputs()[i]; i != *local.image_input() && !is_size_input(spec))
@@ -61,7 +62,9 @@ Result<OpenedModel<Detector>> Detector::open(const ModelPaths& paths, const Vari
   if (options.task.choice.max_loss) {
     if (!local.image_input())
       return Error{ErrorCode::kUnsupported, "--max-loss needs a model.yaml with an `input` section: run `tideline init`"};
-    TIDELINE_TRY(folder, TempFolder::make("tideline-detector"));
+    if (!folder) {
+      TIDELINE_TRY(folder, TempFolder::make("tideline-detector"));
+    }
     // Requests are uncompressed, so the usual JPEG as the sample would hide what a codec saves.
     model.input = folder->path() + "/sample.png";
     constexpr std::uint32_t kUsualSide = 320;

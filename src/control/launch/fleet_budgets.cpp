@@ -15,6 +15,7 @@
 #include "core/base/hash.h"
 #include "core/platform/files.h"
 #include "models/load/configured.h"
+#include "planning/fleet/power_budget.h"
 #include "planning/fleet/task_budget.h"
 #include "planning/fleet/task_check.h"
 #include "planning/plan/image_cuts.h"
@@ -137,6 +138,10 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
     budget.lacks_memory =
         !task.frames.is_on_node() && lacks_memory_here(fleet.cluster.nodes[task.sources.front().node], *budget.loaded);
     const bool is_checked_here = !task.frames.is_on_node() && !budget.checks_on_server();
+    budget.tries_video = budget.tries_video && picture_tensor(budget.loaded->chain);
+    budget.tries_first_stage = is_checked_here && task.sources.size() == 1 &&
+                               !has_power_budget(fleet, task.sources.front().node) &&
+                               can_run_first_stage(fleet.cluster.nodes[task.sources.front().node], *budget.loaded);
     if (is_checked_here && !exact[task.model]) {
       TIDELINE_TRY(exact[task.model], LossCheck::open_exact(*budget.loaded, caller.control.cancel));
     }
@@ -147,7 +152,8 @@ Result<std::vector<KeptBudget>> budgets_of(const Fleet& as_written, const std::s
                        .check = std::move(check),
                        .first = {read_lossy_options(budget.folder)},
                        .source = scene_source(fleet, task),
-                       .rate_hz = task.rate_hz});
+                       .rate_hz = task.rate_hz,
+                       .deadline = task.time_left()});
   }
   return budgets;
 }

@@ -19,6 +19,7 @@
 #include "models/load/configured.h"
 #include "models/load/inputs.h"
 #include "models/signal/wav.h"
+#include "net/http/body_memory.h"
 #include "net/http/form.h"
 #include "net/kserve/content_encoding.h"
 #include "net/kserve/datatype.h"
@@ -137,8 +138,8 @@ Result<ServedModel::Entrance> ServedModel::open_entrance(TaskSpec task, const st
   ModelArguments& named = task.inputs.model;
   named.model = model;
   named.config = config;
-  // A sample serves planning and the probe of model.yaml; the file alone needs neither.
-  named.input = config.empty() && task.cluster.empty() ? "" : sample;
+  // A sample serves planning, a budget's fit and the probe of model.yaml; the file alone needs none.
+  named.input = config.empty() && task.cluster.empty() && !task.choice.max_loss ? "" : sample;
   TIDELINE_TRY(Deployment deployment, open_deployment(task, caller, {options_.publisher, name()}));
   for (const std::vector<TensorSpec>* specs : {&deployment.inputs(), &deployment.outputs()})
     for (const TensorSpec& spec : *specs)
@@ -184,14 +185,19 @@ Result<std::shared_ptr<ServedModel::Loaded>> ServedModel::open_deployments(const
   const bool has_input = !options_.task.inputs.model.input.empty();
   const bool has_tensor_sample = is_folder(entry.sample) ? !has_input || first_image(entry.sample).empty()
                                                          : !entry.sample.empty() && is_array_file(entry.sample);
+  // Tensors run without model.yaml. --input shows what clients will send.
+  const bool takes_tensors = !has_input || has_tensor_sample;
+  const Result<TaskSpec> task = tensor_task(options_.task, configured);
+  const auto open_plain = [&]() -> Result<Entrance> {
+    return task ? open_entrance(*task, entry.model, "", has_tensor_sample ? entry.sample : "", caller) : task.error();
+  };
+  // In this process the images then use its session, whose sizes may be open.
+  const bool is_plain_first = takes_tensors && options_.task.cluster.empty();
+  Result<Entrance> plain = is_plain_first ? open_plain() : Result<Entrance>(Error());
   TIDELINE_TRY(loaded->images,
                open_entrance(options_.task, entry.model, entry.config, has_tensor_sample ? "" : entry.sample, caller));
-  // --input shows what clients will send.
-  if (has_input && !has_tensor_sample) return loaded;
-  // Tensors run without model.yaml.
-  const Result<TaskSpec> task = tensor_task(options_.task, configured);
-  Result<Entrance> plain =
-      task ? open_entrance(*task, entry.model, "", has_tensor_sample ? entry.sample : "", caller) : task.error();
+  if (!takes_tensors) return loaded;
+  if (!is_plain_first) plain = open_plain();
   if (plain)
     loaded->tensors = std::move(*plain);
   else if (plain.error().code == ErrorCode::kCancelled || is_unreachable(plain.error()) ||
@@ -330,7 +336,8 @@ http::Response ServedModel::respond(const http::Request& request, SteadyTime arr
   Result<std::string> plain = std::string();
   if (const std::string_view encoding = request.header("content-encoding");
       !encoding.empty() && !http::is_same_word(encoding, "identity")) {
-    plain = kserve::decompress_body(encoding, body, options_.request_bytes_max, request.take_room);
+    const Bytes bytes_max = std::min(options_.request_bytes_max, http::body_memory_bytes() - body.size());
+    plain = kserve::decompress_body(encoding, body, bytes_max, request.take_room);
     if (!plain && plain.error().reason == ErrorReason::kMemoryLimit) return refuse(dropped_, 503, plain.error().message);
     if (!plain) {
       const ErrorCode code = plain.error().code;

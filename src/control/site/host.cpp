@@ -20,6 +20,7 @@
 #include "core/platform/private_folders.h"
 #include "core/platform/stored_variables.h"
 #include "core/platform/temp_folder.h"
+#include "models/engine/devices.h"
 #include "net/access/node_access.h"
 #include "net/authority/renewer.h"
 #include "net/health/survey.h"
@@ -123,6 +124,7 @@ Status Host::read_variables(const FolderEdit* edit) {
 
 Status Host::start(Node node, const CancelToken& cancel) {
   // As `tideline node` does by default.
+  if (node.omits_threads) node.threads = std::max(1, usual_threads(node.device) / node.workers.value_or(1));
   if (!node.workers) node.workers = node.device.empty() && node.threads == 1 && node.slowdown <= 1 ? allowed_cores() : 1;
   node.chooses_threads = uses_idle_cores(node);
   auto child = std::make_unique<Child>();

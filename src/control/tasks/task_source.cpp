@@ -13,6 +13,7 @@
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "models/load/class_scores.h"
 #include "models/load/compare.h"
 #include "models/load/inputs.h"
 #include "models/load/synthetic_sample.h"
@@ -118,7 +119,8 @@ TaskHostOptions host_options(const FleetTask& task, const ModelInputs& inputs, b
                         task.stealing ? TileSharing{.pool = std::move(tiles), .gateway = task.stealing->gateway} : TileSharing(),
                     .policy = {.kept_blocks = task.keep_on_source},
                     .loss_check = std::move(loss_check),
-                    .account = std::move(account)},
+                    .account = std::move(account),
+                    .first_stage = picks_best_class(*inputs.loaded) ? FirstStagePlace::kOnSource : FirstStagePlace::kNowhere},
           .dispatch = std::move(dispatching),
           .warm_up = warm_up_of(task, inputs)};
 }

@@ -257,6 +257,14 @@ Status resize_site_detector(site::FolderEdit& edit, DetectorSize wanted, const C
   return {};
 }
 
+bool cameras_share_shape(const Site& site, const Control& control) {
+  if (site.sources.size() == 1) return true;
+  std::vector<DetectorSize> sizes;
+  for (const auto& [task, image] : first_frames(site.sources, control))
+    if (const auto frame = frame_size_of(image)) sizes.push_back(size_for_frame(*frame, kFullSide));
+  return sizes.size() == site.sources.size() && std::ranges::adjacent_find(sizes, std::not_equal_to<>()) == sizes.end();
+}
+
 std::vector<std::string> shape_warnings(const Site& site, const std::string& folder, const Control& control) {
   if (site.sources.empty()) return {};
   return shape_notes(site.files.at(kConfigFile), first_frames(std::span(site.sources).subspan(1), control), folder);

@@ -43,6 +43,9 @@ Result<std::string> fit_detector(Site& site, const DetectorFit& fit, const Contr
 // The same for the copy in an existing site. It adds to the notes and the changed tasks of `edited`.
 Status resize_site_detector(site::FolderEdit& edit, DetectorSize wanted, const Control& control, EditedSite& edited);
 
+// Whether all cameras of a new site have one shape. Waits a few seconds at most for them.
+bool cameras_share_shape(const Site& site, const Control& control);
+
 // An encoded frame for each task's name.
 using TaskFrames = std::map<std::string, std::string>;
 // Notes on the cameras whose shape makes them notably smaller in the detector's input, with the size that holds them all.

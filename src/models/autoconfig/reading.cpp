@@ -170,9 +170,10 @@ class Reader {
       auto outputs = run(options);
       if (outputs && given_.aspect_ratio > 0) return settle_with_aspect_ratio(options, size);
       if (outputs) {
+        const Reading unsettled = reading_;
         TIDELINE_TRY(Reading reading, settle(*outputs, size));
-        if (given_.suggests_aspect_ratio) TIDELINE_CHECK_OK(suggest_aspect_ratio(options, size, reading));
-        return reading;
+        reading_ = unsettled;
+        return without_padding(options, size, std::move(reading));
       }
       if (outputs.error().code == ErrorCode::kCancelled) return std::move(outputs).error();
       if (!why) why = std::move(outputs).error();
@@ -212,20 +213,23 @@ class Reader {
     return reading;
   }
 
-  // Only where the usual size computes on padding.
-  Status suggest_aspect_ratio(const ModelOptions& options, const Size& usual, Reading& reading) {
-    const InputSection& input = *reading.config.input;
-    if (given_.photo.empty() || !has_dynamic_size() || input.follow || input.resize != ResizeMode::kLetterbox) return {};
+  // The image keeps its scale in a smaller input. `usual` stays where the model does not pad, or fails at another size.
+  Result<Reading> without_padding(const ModelOptions& options, const Size& size, Reading usual) {
+    const InputSection& input = *usual.config.input;
+    if (!given_.has_photo_shape || given_.photo.empty() || !has_dynamic_size() || input.follow ||
+        input.resize != ResizeMode::kLetterbox || !has_steps(usual) || sample_kind(given_.photo) != SampleKind::kImage)
+      return usual;
     TIDELINE_TRY(const double aspect_ratio, aspect_ratio_of(given_.photo));
-    const auto trial = run_with_aspect_ratio(options, usual, aspect_ratio);
-    if (!trial) return trial.error().code == ErrorCode::kCancelled ? Status(trial.error()) : Status();
-    const double share = 1.0 * trial->size[0] * trial->size[1] / usual[0] / usual[1];
-    if (share < 1)
-      reading.notes.push_back(fmt::format(
-          "if your camera has this image's aspect ratio, --aspect input sets the size to {} x {}: the same scale with less "
-          "padding, and {:.0f}% of the pixels to compute on",
-          trial->size[0], trial->size[1], 100 * share));
-    return {};
+    const auto trial = run_with_aspect_ratio(options, size, aspect_ratio);
+    if (!trial && trial.error().code == ErrorCode::kCancelled) return trial.error();
+    if (!trial || trial->size[0] * trial->size[1] >= size[0] * size[1] || !given_.has_photo_shape()) return usual;
+    Result<Reading> fitted = settle(trial->outputs, trial->size);
+    if (!fitted || !has_steps(*fitted)) return usual;
+    for (Remark& remark : fitted->remarks)
+      if (remark.setting == "size")
+        remark.why =
+            fmt::format("{} x {}, fitted to the image. For images of all shapes, use `init --aspect 1:1`", size[0], size[1]);
+    return fitted;
   }
 
   // Inputs without a value get synthetic ones: the outputs only show a layout, and are never reported.

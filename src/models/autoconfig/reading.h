@@ -7,6 +7,7 @@
 // A value. docs/guides/models.md says which models are read.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -52,9 +53,10 @@ struct ReadingOptions {
   bool needs_fixed_size = false;  // no sample will say how large pictures are, so a hub's sizes cannot follow them
   // Width over height of the camera's frames, for an input size without needless padding. 0: the model's usual size.
   double aspect_ratio = 0;
-  bool suggests_aspect_ratio = false;  // a note names the size with the photo's aspect ratio, where the model runs at it
-  std::string labels = {};             // the data set that names the classes (known_labels.h), for a model whose files do not
-  std::string family = {};             // "yolox", where the caller knows the model by its hash
+  // Without one: whether the frames have the photo's. Only asked where that would save padding; empty: no.
+  std::function<bool()> has_photo_shape = {};
+  std::string labels = {};  // the data set that names the classes (known_labels.h), for a model whose files do not
+  std::string family = {};  // "yolox", where the caller knows the model by its hash
 };
 
 // Loads the model and runs it once, or a few times where its sizes have to be found. Embeddings and unknown outputs get no steps.

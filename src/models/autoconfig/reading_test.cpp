@@ -204,13 +204,13 @@ TEST_F(ReadingTest, ADynamicSizeCanTakeTheCamerasAspectRatio) {
 
   // The photo has 640 x 427 pixels.
   const ReadingOptions with_photo{.photo = std::string(std::getenv("TIDELINE_THIRD_PARTY")) + "/photos/china.jpg",
-                                  .suggests_aspect_ratio = true};
-  const Reading suggested = read_a_model(path("net.onnx"), with_photo, {}).value();
-  EXPECT_EQ(setting_text(suggested, "size"), "[320, 320]");
-  EXPECT_THAT(suggested.notes, testing::Contains(HasSubstr("--aspect input sets the size to 320 x 224")));
+                                  .has_photo_shape = [] { return true; }};
+  EXPECT_EQ(setting_text(read_a_model(path("net.onnx"), with_photo, {}).value(), "size"), "[320, 224]");
+  const ReadingOptions other_shapes{.photo = with_photo.photo, .has_photo_shape = [] { return false; }};
+  EXPECT_EQ(setting_text(read_a_model(path("net.onnx"), other_shapes, {}).value(), "size"), "[320, 320]");
 
   write_detector({1, 3, 320, 320});
-  EXPECT_THAT(read_a_model(path("net.onnx"), with_photo, {}).value().notes, testing::Each(testing::Not(HasSubstr("--aspect"))));
+  EXPECT_EQ(setting_text(read_a_model(path("net.onnx"), with_photo, {}).value(), "size"), "[320, 320]");
   EXPECT_THAT(read_a_model(path("net.onnx"), {.aspect_ratio = 2}, {}).error().message, HasSubstr("dynamic width and height"));
 }
 

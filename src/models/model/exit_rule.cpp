@@ -46,8 +46,9 @@ double normalised_entropy(std::span<const double> probabilities) {
 
 double top_margin(std::span<const double> probabilities) {
   if (has_no_number(probabilities)) return kNoNumber;
-  double first = 0;
-  double second = 0;
+  // Logits can be negative.
+  double first = probabilities.size() < 2 ? 0 : std::numeric_limits<double>::lowest();
+  double second = first;
   for (const double p : probabilities) {
     second = std::max(second, std::min(first, p));
     first = std::max(first, p);

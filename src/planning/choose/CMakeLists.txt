@@ -1,6 +1,6 @@
 # From a model and a cluster to a plan.
 tideline_library(choose ONCE
-  SOURCES ask_plan.cpp choose.cpp choose_table.cpp correction.cpp divided_cost.cpp exit_curve.cpp gated_exits.cpp host_now.cpp
+  SOURCES ask_plan.cpp cascade_choice.cpp choose.cpp choose_table.cpp correction.cpp divided_cost.cpp exit_curve.cpp gated_exits.cpp host_now.cpp
           image_cost.cpp leakage_limit.cpp lossy_options.cpp profile_file.cpp refused_video.cpp source_policy.cpp
           manual_codecs.cpp measure_model.cpp node_caches.cpp op_cuts.cpp plan_inputs.cpp plan_json.cpp plan_words.cpp read_inputs.cpp
           codec_errors.cpp inherited_profile.cpp layer_text.cpp named_profiles.cpp plan_speeds.cpp saved_plan.cpp standby_plan.cpp

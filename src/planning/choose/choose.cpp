@@ -1,4 +1,5 @@
 #include "planning/choose/choose.h"
+#include "planning/choose/cascade_choice.h"
 #include "planning/choose/second_split.h"
 
 #include <algorithm>
@@ -531,6 +532,7 @@ Result<PlanAnswer> choose_again(const PlanChoice& choice, const PlanAnswer& prev
     answer.inputs.by_node.push_back(&profile);
   }
   TIDELINE_CHECK_OK(plan_into(answer, choice, std::nullopt, &loaded, cancel));
+  consider_cascade(choice, answer, cancel);
   if (answer.why_not.empty()) name_plan(answer, answer);
   return answer;
 }
@@ -602,6 +604,7 @@ Result<PlanAnswer> choose_plan(const PlanChoice& choice, const PlanInputArgument
     for (const auto& profile : answer.inputs.profiles) profile->exits.clear();
   const Status planned = plan_into(answer, choice, std::move(given), loaded, control.cancel);
   if (!planned && planned.error().code != ErrorCode::kInfeasible) return planned.error();
+  if (planned) consider_cascade(choice, answer, control.cancel);
   if (planned && answer.why_not.empty()) {
     if (!answer.is_predicted || !answer.front.empty()) return answer;
     TIDELINE_CHECK_OK(look_beside(answer, choice, cluster, control.cancel));

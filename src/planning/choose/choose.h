@@ -54,8 +54,9 @@ struct PlanChoice {
   // The share of agreement with the original model that a plan may lose, and what was measured for it (lossy_options.h).
   std::optional<double> max_loss = {};
   std::shared_ptr<const LossyOptions> lossy = nullptr;
-  bool may_follow = true;     // whether the budget may be spent on following boxes
-  bool sends_pixels = false;  // see count_input_as_pixels()
+  std::shared_ptr<const LoadedModel> first_stage_model = nullptr;  // if that has a file
+  bool may_follow = true;                                          // whether the budget may be spent on following boxes
+  bool sends_pixels = false;                                       // see count_input_as_pixels()
 
   bool measures_given = false;  // measure the profiles that a given plan lacks, instead of leaving it without a prediction
 

@@ -89,7 +89,12 @@ bool withdraw_option(const std::string& name, LossyOptions& lossy) {
     return true;
   }
   const auto failed = std::ranges::find(lossy.options, name, [](const LossyOption& option) { return option_name(option); });
-  if (failed == lossy.options.end() || !failed->is_within_budget) return false;
+  const bool is_first_stage = lossy.first_stage && lossy.first_stage->variant == name;
+  if (is_first_stage) {
+    lossy.first_stage.reset();
+    lossy.fitted_ms = 0;
+  }
+  if (failed == lossy.options.end() || !failed->is_within_budget) return is_first_stage;
   for (const LossyOption& base : lossy.options) {
     if (base.agreement > failed->agreement || (!base.is_within_budget && &base != &*failed)) continue;
     // With the combinations that it is a part of.
@@ -103,6 +108,7 @@ bool withdraw_option(const std::string& name, LossyOptions& lossy) {
 void withdraw_all_options(LossyOptions& lossy) {
   for (LossyOption& option : lossy.options) option.is_within_budget = false;
   for (FollowingOption& following : lossy.following) following.is_within_budget = false;
+  lossy.first_stage.reset();
   lossy.fitted_ms = 0;
 }
 

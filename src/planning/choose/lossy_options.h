@@ -40,6 +40,24 @@ struct FollowingOption {
   bool operator==(const FollowingOption&) const = default;
 };
 
+inline constexpr const char* kInt8Option = "int8";
+inline constexpr const char* kBfloat16Option = "bfloat16";
+
+// A quicker form of the model, which runs in the caller, in front of an exact plan (docs/internals/cascade.md).
+struct FirstStageOption {
+  std::string variant;      // one of the two above
+  std::string sha256 = {};  // of its file; empty: the original's
+  double time = 1;          // over the original's
+  double agreement = 1;     // of both stages together
+  // Of a classifier, as in budget::Doubt. Other models answer every input themselves.
+  double noise = 0;
+  double threshold = 0;
+  double passed = 0;
+
+  bool has_threshold() const { return noise > 0; }
+  bool operator==(const FirstStageOption&) const = default;
+};
+
 struct LossyOptions {
   std::vector<LossyOption> options;
   std::string host;     // whose times these are
@@ -52,6 +70,7 @@ struct LossyOptions {
   std::vector<FollowingOption> following = {};
   // In a fleet, `options` has only those within the budget, and this has the others.
   std::vector<LossyOption> outside = {};
+  std::optional<FirstStageOption> first_stage = {};  // within the budget, and quicker than the original
   bool operator==(const LossyOptions&) const = default;
 };
 
@@ -62,9 +81,8 @@ void use_lossy_options(const LossyOptions& lossy, Profile& profile);
 // the input of a profile and its variants that size. REQUIRES: the model takes an image.
 void count_input_as_pixels(Profile& profile);
 
-inline std::string variant_file(const std::string& folder, const LossyOption& option) {
-  return folder + "/" + option.sha256 + ".onnx";
-}
+// `option`: a LossyOption or a FirstStageOption.
+std::string variant_file(const std::string& folder, const auto& option) { return folder + "/" + option.sha256 + ".onnx"; }
 
 // In a fleet, this and a hash follow the name of a variant, because each scene has its own.
 inline constexpr char kSceneSeparator = '.';

@@ -20,6 +20,15 @@
 
 namespace tideline {
 
+// An accuracy budget's first stage on the source, in front of the best exact plan for the inputs that it passes on.
+struct CascadePlan {
+  Candidate second = {};
+  Question question = {};  // that chose `second`, and that plans it again
+  Values values = {};      // means over all inputs
+  double passed_max = 0;   // with a larger share passed on, `second` alone is as good
+  bool is_chosen = false;  // the answer's own plan is then `second`
+};
+
 // The plan itself is the base: of a model `plan` and `estimate`, of a table `walk`.
 struct PlanAnswer : Candidate {
   bool is_predicted = false;  // false: a plan was given, and no profile to judge it by
@@ -47,6 +56,7 @@ struct PlanAnswer : Candidate {
   // are the plan, and `best_cuts` is the one that they have replaced, if any.
   std::optional<TileOffer> tiles = {};
   std::optional<Candidate> best_cuts = {};
+  std::optional<CascadePlan> cascade = {};
 
   bool is_of_table() const { return !table.devices.empty(); }
   bool splits() const { return plan.segments.size() > 1; }

@@ -52,6 +52,7 @@ std::string_view feature_name(Feature feature) {
     case kCostLimit: return "any --limit but leakage";
     case kLeakageLimit: return "--limit leakage";
     case kMaxLoss: return "--max-loss";
+    case kDevice: return "--device";
     case kMinAccuracy: return "--min-accuracy";
     case kLatency: return "--deadline";
     case kPlannedRate: return "--rate";

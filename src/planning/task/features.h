@@ -77,6 +77,7 @@ enum class Feature : std::uint8_t {
   kSecondSharedCache,
   // Lossy options
   kMaxLoss,
+  kDevice,
   kCount,
 };
 

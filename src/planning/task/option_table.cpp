@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/device.h"
 #include "core/base/limits.h"
 #include "core/base/quantities.h"
 #include "core/base/suggest.h"
@@ -220,6 +221,13 @@ Rows placement_rows() {
          if (is_admitted(spec) && !spec.choice.codecs.empty()) return bad_value("no second codec", text);
          return store(spec.choice.codecs, text);
        }, kCodec, kCluster, false, "", "codecs"},
+      {"--device", kSingle | kAtPlan | kAtWatch, kWord, "DEVICE",
+       "What this machine computes on: cpu (the default), openvino[:CPU|GPU[.N]|NPU[.N]], webgpu or cuda[:N]; see `tideline "
+       "devices`",
+       [](Spec spec, Text text) -> Status {
+         TIDELINE_TRY(const Device device, parse_device(text));
+         return store(spec.device, to_string(device));
+       }, kDevice},
       {"--adapt", kAtRun | kAtLibrary, kSwitch, "",
        "Move the split when nodes or links change, and retry failed requests on another route. A given plan or cut stays, and "
        "fails over to the source",
@@ -244,7 +252,7 @@ Rows goal_rows() {
       {"--limit", kSingle | kAtPlan | kAtWatch | kAtFleet, kPairs, "LIMIT",
        "Constraint on the plan (repeatable): latency=200ms, energy=0.5J, period=50ms, upload=20kB, accuracy=0.85, leakage=0.5, "
        "memory",
-       read_limit, kLimit, kCluster, false, "", "limits"},
+       read_limit, kLimit, kNone, false, "", "limits"},
       {"--leakage-file", kSingle | kAtPlan | kAtWatch | kAtFleet, kWord, "FILE",
        "For --limit leakage: the file that `tideline privacy` wrote (default: NAME.leakage.json beside the model)",
        [](Spec spec, Text text) { return store(spec.choice.question.limits.leakage_file, text); }, kNone, kCluster},
@@ -253,10 +261,10 @@ Rows goal_rows() {
        [](Spec spec, Text text) -> Status {
          TIDELINE_TRY(const double accuracy, number_in(text, 0.0, 1.0));
          return set_limit(spec, Objective::kAccuracy, accuracy);
-       }, kMinAccuracy, kCluster},
+       }, kMinAccuracy},
       {"--max-loss", kSingle | kAtPlan | kAtWatch | kTask, kWord, "PERCENT",
-       "Agreement with the original model that a plan may lose, such as 3%. Uses video, JPEG, int8, a bottleneck and "
-       "following by optical flow, as far as they stay within it on the source's frames (docs/guides/less-work.md)",
+       "Agreement with the original model that may be lost, such as 3%. Uses int8, a cascade, following by optical flow, "
+       "video, JPEG and a bottleneck, as far as they help and stay within it on your inputs (docs/guides/less-work.md)",
        read_max_loss, kMaxLoss},
       {"--following", kAtRun | kAtLibrary | kAtPlan | kAtWatch | kTask, kWord, "MODE:{on,off}",
        "With an accuracy budget: whether a detector's boxes may be moved by optical flow between runs of the model (default: on)",

@@ -41,9 +41,10 @@ std::span<const TaskRule> task_rules() {
       {kMaxLoss, {kDeviceSource, kCameraVideo}, kUnsupported, "the node must decode the frames and check their results",
        kNodeCamera},
       {kMaxLoss, {kSeveralSources, kPin}, kUnsupported, "it chooses the routes of one source", kFleetTask},
-      {kMaxLoss, {kSound, kSeries, kState, kNodeGates}, kUnsupported, "it judges the whole model on single images"},
-      {kMaxLoss, {kMixedSources}, kInvalid, "it needs --cluster, because only one camera's frames can be followed", kLocal},
+      {kMaxLoss, {kSound, kSeries, kState, kNodeGates}, kUnsupported, "it judges the whole model on single inputs"},
+      {kMaxLoss, {kLimit}, kInvalid, "without --cluster it takes the quickest form; use --min-accuracy", kLocal},
       {kMaxLoss, {kResultNowhere}, kUnsupported, "it checks the results"},
+      {kDevice, {kCluster}, kInvalid, "each node has its own: give it to `tideline node`"},
       // Tiles, strips and divided layers
       {kTiles, {kLocal, kPin, kDevices}, kInvalid, "tiles need nodes of their own"},
       {kTiles, {kKeepOnSource, kLeakageLimit, kNoise}, kInvalid, "tiles send parts of the frame to other nodes"},
@@ -114,6 +115,7 @@ std::span<const AbsentOptions> absent_options() {
       {{"--camera-timeout", "--hwaccel"}, kAtFleet, "write `timeout` or `hwaccel` under `frames`"},
       {{"--then-config"}, kAtFleet, "write `config` under `models`"},
       {{"--following"}, kServers, "the images of unrelated clients are never followed"},
+      {{"--device"}, kAtFleet, "each node has its own: write `device` in the cluster file"},
       {{"--zone"}, kAtServe, "objects cannot be tracked across unrelated clients"},
   };
   // clang-format on

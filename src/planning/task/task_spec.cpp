@@ -23,10 +23,14 @@ Features features_of(const TaskSpec& spec) {
   features.set(kThen, !spec.then.model.empty()).set(kKeepOnSource, spec.keeps_blocks());
   features.set(kTiles, spec.entry == kAtTiles || (choice.tiles != "auto" && choice.tiles != "off"));
   features.set(kLeakageLimit, limits.leakage.value_or(1) < 1);
-  features.set(kCostLimit, features.has(kLimit) && std::ranges::any_of(limits.by, [](auto limit) { return limit.has_value(); }));
+  features.set(kCostLimit, features.has(kLimit) && has_limits_to_plan(spec));
   for (const std::string& name : choice.codecs)
     if (const auto codec = find_hop_codec(name); codec && codec->is_lossy()) features.set(kLossyCodec);
   return features.set(kMixedSources, spec.is_shared);
+}
+
+bool has_limits_to_plan(const TaskSpec& spec) {
+  return std::ranges::any_of(spec.choice.question.limits.by, [](auto limit) { return limit.has_value(); });
 }
 
 SourceQuery source_query_of(const TaskSpec& spec) {

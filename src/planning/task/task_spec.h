@@ -48,6 +48,7 @@ struct TaskSpec {
   PlanChoice choice = {};
   ProfileSource profile_source = ProfileSource::kNode;
   std::optional<EngineOptions> engine = {};  // without a cluster; nothing: the threads of `inputs.model`
+  std::string device = {};                   // the same, in canonical form; empty: the CPU
 
   Millis timeout{30'000};
   std::uint32_t in_flight = 0;  // 0: as many as the rate needs
@@ -88,6 +89,8 @@ struct TaskSpec {
 };
 
 Features features_of(const TaskSpec& spec);
+// Whether it limits latency, energy, period, upload or accuracy.
+bool has_limits_to_plan(const TaskSpec& spec);
 SourceQuery source_query_of(const TaskSpec& spec);
 
 // All bad values, options that lack another one, and conflicts. `known`: what is known beside the options.

@@ -146,15 +146,41 @@ std::optional<Check::Reason> AccuracyBudget::reason_to_check(const Option& optio
   return repeats ? Check::Reason::kRepeat : Check::Reason::kChosen;
 }
 
+Record& AccuracyBudget::record_of(const Option& option) {
+  if (!records_.contains(option)) records_.emplace(option, Record{{terms_.parts, terms_.threshold, kReportedChecks}});
+  return records_.at(option);
+}
+
+void AccuracyBudget::start_cascade(const Option& option, const Doubt& fitted, double passed_max) {
+  cascade_.emplace(option, DoubtThreshold(fitted, terms_.max_loss, passed_max));
+}
+
+std::optional<double> AccuracyBudget::passed(const Option& option) const {
+  return cascade_ && cascade_->first == option ? std::optional(cascade_->second.passed()) : std::nullopt;
+}
+
+std::optional<Check> AccuracyBudget::take_confident_result(const Option& option) {
+  DoubtThreshold* const doubt = cascade();
+  if (doubt == nullptr || !allows(option)) return std::nullopt;
+  ++record_of(option).results;
+  if (is_checking_) return std::nullopt;
+  const bool is_random = doubt->takes_random_check();
+  if (!is_random && !doubt->takes_extra_check()) return std::nullopt;
+  is_checking_ = true;
+  // Until a check has returned, nothing can correct the threshold.
+  return Check{.option = option, .reason = is_random ? Check::Reason::kRandom : Check::Reason::kChosen, .is_urgent = true};
+}
+
 std::optional<Check> AccuracyBudget::take_result(const Option& option, std::span<const Tensor> outputs) {
   const Option base = option.with_following(false);
   // It was in flight when its option was withdrawn.
   if (!allows(base)) return std::nullopt;
   const bool has_dial = terms_.threshold && !outputs.empty() && (is_steered(base) || may_follow(base));
-  const bool is_due = drift_.count_result(base.name(), !has_dial && can_check());
+  const bool is_at_limit = is_steered(base) && !option.follows && is_near_finest();
+  // Video that cannot become finer is checked as a fitted option is.
+  const bool is_due = drift_.count_result(base.name(), (!has_dial || is_at_limit) && can_check());
   if (option.is_exact() && !has_dial) return std::nullopt;
-  if (!records_.contains(base)) records_.emplace(base, Record{{terms_.parts, terms_.threshold, kReportedChecks}});
-  Record& record = records_.at(base);
+  Record& record = record_of(base);
   ++record.results;
   record.followed += option.follows ? 1 : 0;
   std::optional<Check::Reason> reason = is_due ? std::optional(Check::Reason::kRandom) : std::nullopt;
@@ -163,7 +189,7 @@ std::optional<Check> AccuracyBudget::take_result(const Option& option, std::span
     std::vector<Box> boxes = boxes_in(outputs);
     wavering_.remove_from(boxes);
     shows_motion = record.results > 1 && note_motion(boxes);
-    reason = reason_to_check(option, boxes, shows_motion);
+    if (!reason) reason = reason_to_check(option, boxes, shows_motion);
     last_boxes_ = std::move(boxes);
   }
   if (!reason) return std::nullopt;

@@ -17,6 +17,7 @@
 #include "core/base/units.h"
 #include "models/output/boxes.h"
 #include "models/output/drift_checks.h"
+#include "runtime/budget/doubt_threshold.h"
 #include "runtime/budget/option.h"
 #include "runtime/budget/settings.h"
 #include "runtime/budget/wavering_objects.h"
@@ -70,6 +71,13 @@ class AccuracyBudget {
   void permit_following(std::vector<Option> options) { followable_ = std::move(options); }
   // For every result. No further check begins until the returned one is taken or abandoned.
   std::optional<Check> take_result(const Option& option, std::span<const Tensor> outputs);
+  // From now on, the first stage of a cascade has that option. Null until then.
+  void start_cascade(const Option& option, const Doubt& fitted, double passed_max);
+  DoubtThreshold* cascade() { return cascade_ ? &cascade_->second : nullptr; }
+  // Of the option's recent inputs; nothing: it is no first stage.
+  std::optional<double> passed(const Option& option) const;
+  // Instead of take_result(), for a confident result of that stage. Its checks only steer. REQUIRES: cascade().
+  std::optional<Check> take_confident_result(const Option& option);
   // Returns the evidence, if it has withdrawn the check's option. REQUIRES: as SceneAgreement::add().
   std::optional<SceneAgreement> take_check(Millis now, const Check& check, std::span<const Tensor> reference,
                                            std::span<const Tensor> outputs);
@@ -87,6 +95,7 @@ class AccuracyBudget {
 
  private:
   bool is_steered(const Option& option) const;
+  Record& record_of(const Option& option);
   // The coarsest quantiser that the scene allows, whatever the checks have found.
   double ceiling() const;
   // Returns whether a reported box has moved.
@@ -111,6 +120,7 @@ class AccuracyBudget {
   std::map<Option, std::optional<Millis>> withdrawn_;  // with the end of its pause; nothing: until the next fit
   int pauses_ = 0;
   DriftChecks drift_;
+  std::optional<std::pair<Option, DoubtThreshold>> cascade_;
   WaveringObjects wavering_;
   double byte_credit_ = 0;
   // The recent mean of the moving boxes that are clear, less those near the threshold, which coarser video loses first.

@@ -2,6 +2,7 @@
 #include "runtime/budget/accuracy_budget.h"
 
 #include <cmath>
+#include <random>
 #include <utility>
 
 #include <gtest/gtest.h>
@@ -175,6 +176,37 @@ TEST(AccuracyBudget, VideoIsWithdrawnIfItLosesARestingObjectThatIsSteadyOrOftenC
   for (const double margin : {0.0, 0.1})
     for (const auto& [least, most] : {std::pair{0.56F, 0.59F}, {0.45F, 0.74F}, {0.8F, 0.9F}})
       EXPECT_FALSE(after_missing_a_resting_object(video, margin, least, most).allows(video)) << margin << " " << least;
+}
+
+// Each of three moving boxes is lost by chance, at any quality. The results until a withdrawal, and the share that was checked.
+std::pair<int, double> watch_dim_scene(double loss, unsigned seed, int frames) {
+  AccuracyBudget budget(detector_terms(), default_settings());
+  const Option option{.codec = "h264:qp24"};
+  std::mt19937 random(seed);
+  int frame = 0;
+  double checks = 0;
+  for (; frame < frames && budget.allows(option); ++frame) {
+    std::vector<Box> all, seen;
+    for (const float top : {0.0F, 2.0F, 4.0F}) {
+      all.push_back({0, top, frame % 2 == 0 ? 1.0F : 1.3F, top + 1, 0.7F, 0});
+      if (!std::bernoulli_distribution(loss)(random)) seen.push_back(all.back());
+    }
+    const Tensor wanted = box_tensor("y", all), found = box_tensor("y", seen);
+    if (const auto check = budget.take_result(option, {&found, 1})) {
+      budget.take_check({}, *check, {&wanted, 1}, {&found, 1});
+      ++checks;
+    }
+  }
+  return {frame, checks / frame};
+}
+
+TEST(AccuracyBudget, VideoThatLosesThreeTimesItsBudgetIsWithdrawnSoonAndGoodVideoStays) {
+  for (unsigned seed = 0; seed < 20; ++seed) {
+    EXPECT_LT(watch_dim_scene(0.17, seed, 5000).first, 1000) << seed;
+    const auto [frames, checked] = watch_dim_scene(0.02, seed, 5000);
+    EXPECT_EQ(frames, 5000) << seed;
+    EXPECT_LT(checked, 0.15) << seed;
+  }
 }
 
 TEST(AccuracyBudget, ABusySceneReachesCoarseVideoSoonAndLeavesItWhenScoresFall) {

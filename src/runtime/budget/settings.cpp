@@ -26,9 +26,13 @@ Settings default_settings() {
 Result<Settings> parse_settings(std::string_view changes) {
   constexpr double kValueMax = 1e6;
   Settings settings = default_settings();
-  std::map<std::string, double*> fields{{"random_share", &settings.random_share}, {"chosen_share", &settings.chosen_share},
-                                        {"ceiling", &settings.ceiling},           {"doubt", &settings.doubt},
-                                        {"pause_s", &settings.pause_s},           {"check_delay", &settings.check_delay}};
+  std::map<std::string, double*> fields{{"random_share", &settings.random_share},
+                                        {"chosen_share", &settings.chosen_share},
+                                        {"ceiling", &settings.ceiling},
+                                        {"doubt", &settings.doubt},
+                                        {"pause_s", &settings.pause_s},
+                                        {"check_delay", &settings.check_delay},
+                                        {"frozen_quick_time", &settings.frozen_quick_time}};
   const auto add_dial = [&](const std::string& name, Settings::Dial& dial) {
     fields.insert({{name + ".start", &dial.start}, {name + ".up", &dial.up}, {name + ".down", &dial.down}});
   };

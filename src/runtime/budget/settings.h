@@ -32,6 +32,8 @@ struct Settings {
   double pause_s = 0;
   // For benchmarks: a recording gets the outcome of each check so many results late.
   double check_delay = 0;
+  // For tests: while costs are frozen, the time of int8 and bfloat16 over the original's.
+  double frozen_quick_time = 1;
 };
 
 // Among fewer, one flickering box puts the agreement below the budget.

@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/platform/background.h"
 #include "core/tensor/lists.h"
+#include "runtime/deploy/first_stage.h"
 #include "runtime/executors/local_executor.h"
 #include "runtime/gating/following.h"
 
@@ -71,6 +72,7 @@ class LossCheck::Watched final : public Executor {
         record_frame();
         check->offer_result(inputs, *response);
       }
+      if (std::any_cast<ClassLogits>(&response->details) != nullptr) response->details.reset();
       if (check->needs_weak_boxes() && !response->outputs.empty())
         drop_weak_boxes(check->rules_.threshold->score, response->outputs[0]);
       return response;
@@ -78,6 +80,7 @@ class LossCheck::Watched final : public Executor {
     void record_frame() const {
       const std::uint64_t sample = check->recorder_.sample();
       if (sample == 0) return;
+      if (!check->rules_.signature.input) return check->recorder_.add(sample, arrived.time_since_epoch(), *inputs);
       const Buffer& file = (*inputs)[check->rules_.signature.image_input].data;
       check->recorder_.add(sample, arrived.time_since_epoch(), {reinterpret_cast<const char*>(file.data()), file.size()});
     }
@@ -93,7 +96,7 @@ class LossCheck::Watched final : public Executor {
 };
 
 Result<std::shared_ptr<Executor>> LossCheck::open_exact(const LoadedModel& loaded, const CancelToken& cancel) {
-  return open_local_with_weak_boxes(loaded, {.threads = 1}, cancel);
+  return open_local_for_budget(loaded, {}, cancel);
 }
 
 LossCheck::LossCheck(CheckRules rules, std::shared_ptr<Executor> exact, const budget::Settings& settings, Bytes check_bytes)
@@ -136,6 +139,8 @@ void LossCheck::set_options(const LossyOptions& lossy) {
   // A withdrawal is no new fit, so a node must not forget what it has withdrawn.
   if (lossy.fitted_ms == 0 || std::exchange(fitted_ms_, lossy.fitted_ms) == lossy.fitted_ms) return;
   orders_.fit = lossy.fitted_ms;
+  // A withdrawn one must not return with the name of its successor.
+  if (first_stage_ && !budget_.allows(budget::Option::named(first_stage_->option.variant))) first_stage_.reset();
   budget_.take_new_fit();
 }
 
@@ -157,11 +162,14 @@ void LossCheck::offer_result(const SharedInputs& inputs, InferResponse& response
   const budget::Option option = budget::Option::named(response.origin.variant).with_following(response.origin.is_followed);
   const MutexLock lock(mutex_);
   budget_.count_result_bytes(uplink_bytes(response));
-  if (const std::optional<budget::Check> check = budget_.take_result(option, response.outputs)) {
+  const bool is_of_cascade = !option.is_exact() && std::any_cast<ClassLogits>(&response.details) != nullptr;
+  if (const std::optional<budget::Check> check =
+          is_of_cascade ? budget_.take_confident_result(option) : budget_.take_result(option, response.outputs)) {
     bool has_begun = false;
     guarded("starting a check", [&]() TIDELINE_THREAD_ATTRIBUTE(no_thread_safety_analysis) {
       // A request may only have borrowed its inputs.
-      const Comparison comparison{*check, exact_, share_inputs(copies_of(*inputs)), share_inputs(copies_of(response.outputs))};
+      const Comparison comparison{*check, exact_, share_inputs(copies_of(*inputs)), share_inputs(copies_of(response.outputs)),
+                                  response.details};
       if (checks_before_returning_) delayed_ = comparison;
       has_begun = checks_before_returning_ || (check->is_urgent ? urgent_ : routine_).post([this, comparison] {
         if (comparison.check.is_urgent)
@@ -190,6 +198,9 @@ void LossCheck::compare(const Comparison& comparison) {
     const budget::Option& option = comparison.check.option;
     const MutexLock lock(mutex_);
     is_taken = true;
+    const auto* const quick = std::any_cast<ClassLogits>(&comparison.details);
+    if (const auto* const exact = std::any_cast<ClassLogits>(&reference->details); quick != nullptr && exact != nullptr)
+      take_logits(*quick, *exact, true);
     budget_.count_check_bytes(uplink_bytes(*reference));
     if (const auto evidence = budget_.take_check(check_time(), comparison.check, reference->outputs, *comparison.outputs))
       note_breach(measured_agreement(option.name(), *evidence, rules_.signature.labels));
@@ -200,6 +211,45 @@ void LossCheck::compare(const Comparison& comparison) {
   });
   const MutexLock lock(mutex_);
   if (!is_taken) budget_.abandon_check();
+}
+
+void LossCheck::use_first_stage(std::shared_ptr<const FirstStage> stage) {
+  const MutexLock lock(mutex_);
+  if (stage && stage->option.has_threshold() && (!first_stage_ || first_stage_->option != stage->option)) {
+    const FirstStageOption& option = stage->option;
+    budget_.start_cascade(budget::Option::named(option.variant), {option.noise, option.threshold, option.passed},
+                          stage->passed_max);
+  }
+  // The previous one is unloaded after the lock.
+  first_stage_.swap(stage);
+}
+
+std::shared_ptr<const FirstStage> LossCheck::first_stage() const {
+  const MutexLock lock(mutex_);
+  return first_stage_ && budget_.allows(budget::Option::named(first_stage_->option.variant)) ? first_stage_ : nullptr;
+}
+
+bool LossCheck::is_confident(const std::string& option, const ClassLogits& logits) {
+  if (logits.values.size() < logits.classes) return false;
+  const double margin = budget::least_margin(logits.values, logits.classes);
+  const MutexLock lock(mutex_);
+  budget::DoubtThreshold* const cascade = budget_.cascade();
+  if (cascade == nullptr) return false;
+  const bool is_sure = cascade->is_confident(margin);
+  if (cascade->saves_nothing() && budget_.withdraw(check_time(), budget::Option::named(option)))
+    note_breach({.option = option, .passed = cascade->passed()});
+  return is_sure;
+}
+
+void LossCheck::take_passed_result(const ClassLogits& quick, const ClassLogits& exact) {
+  const MutexLock lock(mutex_);
+  take_logits(quick, exact, false);
+}
+
+void LossCheck::take_logits(const ClassLogits& quick, const ClassLogits& exact, bool was_confident) {
+  if (budget::DoubtThreshold* const cascade = budget_.cascade();
+      cascade != nullptr && quick.values.size() == exact.values.size() && quick.values.size() >= quick.classes)
+    cascade->take_pair(budget::margin_pair(quick.values, exact.values, quick.classes), was_confident);
 }
 
 void LossCheck::note_breach(const MeasuredAgreement& breach) {
@@ -213,6 +263,7 @@ std::vector<MeasuredAgreement> LossCheck::measured() const {
   for (const auto& [option, record] : budget_.records()) {
     if (record.agreement.frames() == 0) continue;
     all.push_back(measured_agreement(option.name(), record.agreement, rules_.signature.labels));
+    all.back().passed = budget_.passed(option);
     if (record.followed > 0 || option.is_exact())
       all.back().followed = static_cast<double>(record.followed) / static_cast<double>(record.results);
   }

@@ -24,6 +24,8 @@
 namespace tideline {
 
 class SourceGates;
+struct ClassLogits;
+struct FirstStage;
 
 MeasuredAgreement measured_agreement(std::string option, const SceneAgreement& scene, const std::vector<std::string>& labels);
 
@@ -60,6 +62,14 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   // Withdrawn options that need no fit return after a pause. Returns whether one has.
   bool end_pauses();
 
+  // Replaces the first stage; null: none. Its threshold begins where its fit has put it, unless it has the present option.
+  void use_first_stage(std::shared_ptr<const FirstStage> stage);
+  // Null also while it is withdrawn.
+  std::shared_ptr<const FirstStage> first_stage() const;
+  // These two for each of its results with logits. A cascade that passes on too much is withdrawn.
+  bool is_confident(const std::string& option, const ClassLogits& logits);
+  void take_passed_result(const ClassLogits& quick, const ClassLogits& exact);
+
   // Of the options that have had a random check with something in it.
   std::vector<MeasuredAgreement> measured() const;
   bool may_follow(const std::string& option) const;
@@ -83,10 +93,12 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
     budget::Check check;
     std::shared_ptr<Executor> exact;
     SharedInputs inputs, outputs;
-    double age = 0;  // in results
+    std::any details;  // of the result
+    double age = 0;    // in results
   };
   void offer_result(const SharedInputs& inputs, InferResponse& response);
   void compare(const Comparison& comparison) TIDELINE_EXCLUDES(mutex_);
+  void take_logits(const ClassLogits& quick, const ClassLogits& exact, bool was_confident) TIDELINE_REQUIRES(mutex_);
   void permit_following() TIDELINE_REQUIRES(mutex_);
   void note_breach(const MeasuredAgreement& breach) TIDELINE_REQUIRES(mutex_);
 
@@ -97,6 +109,7 @@ class LossCheck : public std::enable_shared_from_this<LossCheck> {
   SceneRecorder recorder_;
   mutable Mutex mutex_;
   std::shared_ptr<Executor> exact_ TIDELINE_GUARDED_BY(mutex_);
+  std::shared_ptr<const FirstStage> first_stage_ TIDELINE_GUARDED_BY(mutex_);
   budget::AccuracyBudget budget_ TIDELINE_GUARDED_BY(mutex_);
   CheckOrders orders_ TIDELINE_GUARDED_BY(mutex_);
   std::int64_t fitted_ms_ TIDELINE_GUARDED_BY(mutex_) = 0;

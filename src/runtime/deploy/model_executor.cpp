@@ -66,8 +66,6 @@ std::vector<std::size_t> usable_source_gates(const LoadedModel& loaded, Features
   return positions;
 }
 
-bool decodes_any_image(const Chain& chain) { return picture_tensor(chain) && chain.input->encoding == ImageEncoding::kAny; }
-
 // Passes every response of an executor through a function.
 class Amended final : public Executor {
  public:
@@ -220,8 +218,8 @@ std::shared_ptr<Executor> ModelExecutor::executor_of(std::shared_ptr<ClusterClie
   std::shared_ptr<Executor> executor = std::make_shared<CutExecutor>(std::move(client), options_.fetches || options_.loss_check);
   if (const auto picture = picture_tensor(loaded_.chain);
       picture && !plan.codecs.empty() && plan.codecs.front() == name_of(kVideo))
-    executor = std::make_shared<VideoForwarder>(std::move(executor), *picture,
-                                                decodes_any_image(loaded_.chain) ? frame_scale(loaded_) : "");
+    executor =
+        std::make_shared<VideoForwarder>(std::move(executor), *picture, accepts_pixels(loaded_) ? frame_scale(loaded_) : "");
   if (!options_.loss_check) return executor;
   std::shared_ptr<ServerReference> reference;
   if (options_.loss_check->checks_on_server()) {
@@ -231,7 +229,9 @@ std::shared_ptr<Executor> ModelExecutor::executor_of(std::shared_ptr<ClusterClie
     reference = std::make_shared<ServerReference>(
         loaded_, std::move(checked), std::make_shared<ClusterClient>(transport_, cluster_, options_.connect_timeout));
   }
-  return std::make_shared<OptionRoute>(std::move(executor), option_name(plan), options_.loss_check, std::move(reference));
+  executor = std::make_shared<OptionRoute>(std::move(executor), option_name(plan), options_.loss_check, std::move(reference));
+  if (options_.first_stage != FirstStagePlace::kOnSource || plan.route.size() > 1 || !plan.variant.empty()) return executor;
+  return behind_first_stage(std::move(executor), options_.loss_check, plan.segments.front().node);
 }
 
 void ModelExecutor::add_note(const std::string& note) {
@@ -300,12 +300,16 @@ bool ModelExecutor::is_gated() const {
 
 Result<DeployReport> ModelExecutor::open(const LocalRoute& route, const Control& control) {
   TIDELINE_TRY(const ActiveGates active, gates_for({Feature::kLocal}));
-  const bool has_weak_boxes = options_.loss_check && options_.loss_check->needs_weak_boxes();
-  TIDELINE_TRY(auto executor,
-               (has_weak_boxes ? open_local_with_weak_boxes : open_local_executor)(loaded_, route.engine, control.cancel));
+  TIDELINE_TRY(const LoadedModel* runs, route.variant.empty() ? &loaded_ : variant_of(loaded_, route.variant));
+  const bool is_judged =
+      options_.first_stage == FirstStagePlace::kBeforeRoutes || (options_.loss_check && options_.loss_check->needs_weak_boxes());
+  TIDELINE_TRY(auto executor, (is_judged ? open_local_for_budget : open_local_executor)(*runs, route.engine, control.cancel));
+  if (!route.variant.empty())
+    executor = std::make_shared<Amended>(std::move(executor),
+                                         [name = route.variant](InferResponse& response) { response.origin.variant = name; });
   tally_->follow(Program(), active);
   use(std::move(executor), active);
-  takes_pixels_ = decodes_any_image(loaded_.chain);
+  takes_pixels_ = accepts_pixels(loaded_);
   return DeployReport();
 }
 
@@ -314,7 +318,7 @@ Result<DeployReport> ModelExecutor::open(const PrivateRoute& route, const Contro
   TIDELINE_TRY(reporters_.two_party, PrivateExecutor::open(loaded_, route.run, options_.connect_timeout, control.cancel));
   tally_->follow(Program(), active);
   use(reporters_.two_party, active);
-  takes_pixels_ = decodes_any_image(loaded_.chain);
+  takes_pixels_ = accepts_pixels(loaded_);
   return DeployReport();
 }
 
@@ -488,12 +492,16 @@ Result<DeployReport> ModelExecutor::open(const DeadlineRoute& route, const Contr
 
 void ModelExecutor::follow_input_form(const Plan& plan) {
   const bool is_local = is_own_host(cluster_.nodes[static_cast<std::size_t>(cluster_.source)].host);
-  takes_pixels_ = is_local && takes_scaled_pixels(loaded_, plan, cluster_, options_.loss_check != nullptr);
+  const bool has_budget = options_.loss_check != nullptr;
+  takes_pixels_ = (is_local || has_budget) && takes_scaled_pixels(loaded_, plan, cluster_, has_budget);
 }
 
 void ModelExecutor::use(std::shared_ptr<Executor> executor, const ActiveGates& active) {
   takes_pixels_ = false;
-  std::shared_ptr<Executor> watched = options_.watched(executor);
+  const bool is_staged = options_.first_stage == FirstStagePlace::kBeforeRoutes;
+  const std::string source = cluster_.nodes.empty() ? "local" : cluster_.nodes[static_cast<std::size_t>(cluster_.source)].name;
+  std::shared_ptr<Executor> watched =
+      options_.watched(is_staged ? behind_first_stage(executor, options_.loss_check, source) : executor);
   const MutexLock lock(mutex_);
   // The previous ones are destroyed after the lock.
   executor_.swap(executor);

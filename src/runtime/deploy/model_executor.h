@@ -18,6 +18,7 @@
 #include "runtime/adapt/deadline_executor.h"
 #include "runtime/adapt/model_replanner.h"
 #include "runtime/adapt/ranked_plans.h"
+#include "runtime/deploy/first_stage.h"
 #include "runtime/deploy/model_route.h"
 #include "runtime/executors/executor.h"
 #include "runtime/executors/tile_sharing.h"
@@ -36,13 +37,14 @@ struct ModelExecutorOptions {
   // A gate that cannot work is switched off, with a warning in the log and in notes(), so that an unattended task keeps running.
   // Otherwise it is an error.
   bool is_unattended = false;
-  Features source = {};                                 // such as Feature::kMixedSources, which rules out some gates
-  bool runs_untiled_here = false;                       // TilingOptions::runs_rest_here
-  TileSharing tile_sharing = {};                        // of a plan with tiles
-  SourcePolicy policy = {};                             // checked for every plan before it is installed
-  std::shared_ptr<LossCheck> loss_check = nullptr;      // of a task with an accuracy budget
-  std::shared_ptr<SourceGates> source_gates = nullptr;  // of the task's other routes; null: it makes its own
-  TaskAccount account = {};                             // of all its plans; a TaskHost makes one if it is given none
+  Features source = {};                                     // such as Feature::kMixedSources, which rules out some gates
+  bool runs_untiled_here = false;                           // TilingOptions::runs_rest_here
+  TileSharing tile_sharing = {};                            // of a plan with tiles
+  SourcePolicy policy = {};                                 // checked for every plan before it is installed
+  std::shared_ptr<LossCheck> loss_check = nullptr;          // of a task with an accuracy budget
+  std::shared_ptr<SourceGates> source_gates = nullptr;      // of the task's other routes; null: it makes its own
+  TaskAccount account = {};                                 // of all its plans; a TaskHost makes one if it is given none
+  FirstStagePlace first_stage = FirstStagePlace::kNowhere;  // that of the loss check
 
   // `routes` behind the loss check, if there is one.
   std::shared_ptr<Executor> watched(std::shared_ptr<Executor> routes) const;

@@ -4,7 +4,7 @@
 #include <memory>
 #include <variant>
 
-#include "models/engine/engine.h"
+#include "models/engine/devices.h"
 #include "net/client/client.h"
 #include "planning/choose/plan_answer.h"
 
@@ -17,7 +17,8 @@ struct PrivateRun;
 
 // The whole model in this process. REQUIRES: it has no exit gates or feature caches, which need a node.
 struct LocalRoute {
-  EngineOptions engine = {};
+  EngineChoice engine = {};
+  std::string variant = {};  // of model.yaml; empty: the full model
 };
 
 // One plan, with cuts or tiles, and what it has reserved of its nodes.

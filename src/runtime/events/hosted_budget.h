@@ -22,7 +22,7 @@ namespace tideline {
 // How the results of one model are judged.
 struct CheckRules {
   double max_loss = 0;
-  ModelSignature signature = {};  // It has an input section.
+  ModelSignature signature = {};  // On a node, it has an input section.
   ResultParts parts = {};
   std::optional<BoxThreshold> threshold = {};
   bool can_follow = false;    // only with a threshold

@@ -18,10 +18,13 @@ struct MeasuredAgreement {
   double of_worst_class = 1;
   std::optional<double> strict = {};    // `overall` without the score margin; nothing: there is none
   std::optional<double> followed = {};  // the share of its results that were followed; nothing: it follows none
+  std::optional<double> passed = {};    // of a cascade's first stage: the share of the inputs that it passes on
 
   // With following, the option's following_name().
   std::string name() const;
   std::string text() const;
+  // Of a cascade that has been withdrawn. REQUIRES: `passed`.
+  std::string withdrawal_text() const;
   // text(), but without a figure while there are too few checks for one.
   std::string report() const;
 };

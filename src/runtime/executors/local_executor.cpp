@@ -1,14 +1,18 @@
 #include "runtime/executors/local_executor.h"
 
 #include <algorithm>
+#include <cmath>
+#include <limits>
 
 #include <fmt/format.h>
 
 #include "core/base/text.h"
 #include "core/tensor/strings.h"
-#include "models/cores/elastic_session.h"
-#include "models/engine/load_streamed.h"
+#include "models/cores/shared_graph.h"
+#include "models/engine/segment_session.h"
+#include "models/load/class_scores.h"
 #include "models/model/streamed.h"
+#include "models/output/floats.h"
 #include "models/output/score_margin.h"
 
 namespace tideline {
@@ -20,30 +24,27 @@ std::optional<std::size_t> position_by_name(const std::vector<TensorSpec>& specs
   return static_cast<std::size_t>(found - specs.begin());
 }
 
-Result<ByteSource> whole_model_bytes(const LoadedModel& loaded, const Chain& chain) {
-  if (std::ranges::none_of(chain.blocks, &Block::is_step) && loaded.exits.empty() && loaded.exit_gates.empty())
-    return stream_model(loaded.model);
-  TIDELINE_TRY(StreamedSegment segment, stream_segment(loaded.model, chain, 0, chain.block_count() - 1));
-  return std::move(segment.bytes);
-}
-
-Result<std::unique_ptr<Session>> load_whole_model(const ByteSource& bytes, Engine& engine, bool is_elastic,
-                                                  const CancelToken& cancel) {
-  const SessionOptions first{.deadline = std::nullopt, .cancel = &cancel};
-  const auto load = [&engine, bytes](const SessionOptions& options) { return load_streamed(engine, bytes, options); };
-  if (!is_elastic || engine.threads() == 1) return load(first);
-  // Most programs send one request at a time, and so never need a second copy.
-  using cores::ElasticSession;
-  const ElasticSession::Options options{
-      .cores = engine.threads(), .start = ElasticSession::Start::kWide, .bytes = bytes.size(), .load = load};
-  TIDELINE_TRY(std::unique_ptr<Session> session, ElasticSession::open(options, first));
-  return session;
+// The blocks from `first` up to the cut `end`. Their graph is shared, and their steps are this session's own.
+Result<std::unique_ptr<Session>> load_local_blocks(const LoadedModel& loaded, const Chain& chain, std::uint32_t first,
+                                                   std::uint32_t end, const EngineChoice& engine, const CancelToken& cancel) {
+  const bool is_file = std::ranges::none_of(chain.blocks, &Block::is_step) && loaded.exits.empty() && loaded.exit_gates.empty();
+  std::unique_ptr<Session> graph;
+  if (is_file || (first < chain.output_cut() && chain.input_cut() < chain.output_cut())) {
+    TIDELINE_TRY(const ByteSource onnx, is_file ? stream_model(loaded.model) : stream_onnx(loaded.model, chain, first, end - 1));
+    TIDELINE_TRY(graph, cores::open_shared_graph(loaded.model.sha256(), onnx, engine, cancel));
+  }
+  if (is_file) return graph;
+  TIDELINE_TRY(const StreamedSegment segment, stream_segment(loaded.model, chain, first, end - 1));
+  TIDELINE_TRY(const std::uint64_t offset, onnx_offset(segment.bytes));
+  TIDELINE_TRY(std::string head, segment.bytes.slice(0, offset).read());
+  const std::string package = with_onnx_part(std::move(head), graph ? "elsewhere" : "");
+  TIDELINE_TRY(const SegmentParts parts, parse_segment(package));
+  return connect_segment(parts, std::move(graph));
 }
 
 class LocalExecutor final : public BlockingExecutor {
  public:
-  LocalExecutor(std::unique_ptr<Engine> engine, std::unique_ptr<Session> session)
-      : engine_(std::move(engine)), session_(std::move(session)) {}
+  explicit LocalExecutor(std::unique_ptr<Session> session) : session_(std::move(session)) {}
 
   // A session omits inputs that it does not read, and outputs that are inputs.
   Status connect(const std::vector<TensorSpec>& inputs, const std::vector<TensorSpec>& outputs) {
@@ -95,35 +96,66 @@ class LocalExecutor final : public BlockingExecutor {
     std::size_t position = 0;
   };
 
-  const std::unique_ptr<Engine> engine_;
   const std::unique_ptr<Session> session_;
   std::size_t input_count_ = 0;
   std::vector<std::size_t> read_;  // for each input of the session, its position in a request
   std::vector<Output> results_;
 };
 
-Result<std::shared_ptr<Executor>> open_chain(const LoadedModel& loaded, const Chain& chain, const EngineOptions& options,
-                                             const CancelToken& cancel) {
-  TIDELINE_TRY(std::unique_ptr<Engine> engine, make_engine(options));
-  TIDELINE_TRY(const ByteSource bytes, whole_model_bytes(loaded, chain));
-  TIDELINE_TRY(std::unique_ptr<Session> session, load_whole_model(bytes, *engine, options.is_elastic, cancel));
-  const auto executor = std::make_shared<LocalExecutor>(std::move(engine), std::move(session));
-  TIDELINE_CHECK_OK(executor->connect(chain.cuts.front().tensors, chain.cuts.back().tensors));
+Result<std::shared_ptr<Executor>> open_blocks(const LoadedModel& loaded, const Chain& chain, std::uint32_t first,
+                                              std::uint32_t end, const EngineChoice& engine, const CancelToken& cancel) {
+  TIDELINE_TRY(std::unique_ptr<Session> session, load_local_blocks(loaded, chain, first, end, engine, cancel));
+  const auto executor = std::make_shared<LocalExecutor>(std::move(session));
+  TIDELINE_CHECK_OK(executor->connect(chain.cuts[first].tensors, chain.cuts[end].tensors));
   return std::shared_ptr<Executor>(executor);
 }
 
+// A classifier in two parts, so that its scores can be read in front of the output steps.
+class ScoringExecutor final : public BlockingExecutor {
+ public:
+  // `steps` is null if the model has none.
+  ScoringExecutor(std::shared_ptr<Executor> ops, std::shared_ptr<Executor> steps, ClassScores form)
+      : ops_(std::move(ops)), steps_(std::move(steps)), form_(std::move(form)) {}
+
+ protected:
+  Result<InferResponse> execute(const InferRequest& request) override {
+    TIDELINE_TRY(InferResponse response, ops_->run(request));
+    TIDELINE_TRY(const Floats scores, Floats::of(view(response.outputs.front())));
+    ClassLogits logits{form_.numbers.size(), {scores.values().begin(), scores.values().end()}};
+    if (form_.is_probability)
+      for (double& value : logits.values) value = std::log(std::max<double>(value, std::numeric_limits<float>::min()));
+    response.details = std::move(logits);
+    if (!steps_) return response;
+    TIDELINE_TRY(InferResponse finished, steps_->run({.inputs = share_inputs(std::move(response.outputs))}));
+    response.outputs = std::move(finished.outputs);
+    response.stages.front().compute = response.latency += finished.latency;
+    return response;
+  }
+
+ private:
+  const std::shared_ptr<Executor> ops_, steps_;
+  const ClassScores form_;
+};
+
 }  // namespace
 
-Result<std::shared_ptr<Executor>> open_local_executor(const LoadedModel& loaded, const EngineOptions& options,
+Result<std::shared_ptr<Executor>> open_local_executor(const LoadedModel& loaded, const EngineChoice& engine,
                                                       const CancelToken& cancel) {
-  return open_chain(loaded, loaded.chain, options, cancel);
+  return open_blocks(loaded, loaded.chain, 0, loaded.chain.block_count(), engine, cancel);
 }
 
-Result<std::shared_ptr<Executor>> open_local_with_weak_boxes(const LoadedModel& loaded, const EngineOptions& options,
-                                                             const CancelToken& cancel) {
+Result<std::shared_ptr<Executor>> open_local_for_budget(const LoadedModel& loaded, const EngineChoice& engine,
+                                                        const CancelToken& cancel) {
   Chain chain = loaded.chain;
   chain.output_steps = with_weak_boxes(chain.output_steps);
-  return open_chain(loaded, chain, options, cancel);
+  const std::optional<ClassScores> form = picks_best_class(loaded) ? class_scores_of(loaded) : std::nullopt;
+  if (!form) return open_blocks(loaded, chain, 0, chain.block_count(), engine, cancel);
+  TIDELINE_TRY(std::shared_ptr<Executor> ops, open_blocks(loaded, chain, 0, chain.output_cut(), engine, cancel));
+  std::shared_ptr<Executor> steps;
+  if (!chain.output_steps.empty()) {
+    TIDELINE_TRY(steps, open_blocks(loaded, chain, chain.output_cut(), chain.block_count(), engine, cancel));
+  }
+  return std::shared_ptr<Executor>(std::make_shared<ScoringExecutor>(std::move(ops), std::move(steps), *form));
 }
 
 }  // namespace tideline

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
-#include <functional>
-#include <numeric>
 
 #include <fmt/format.h>
 
@@ -13,7 +11,6 @@
 #include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "models/model/exit_rule.h"
-#include "models/model/logits.h"
 #include "models/output/floats.h"
 #include "models/output/output_steps.h"
 
@@ -24,28 +21,6 @@ bool makes_boxes(const std::vector<OutputStep>& steps) {
   if (steps.empty()) return false;
   const OutputKind last = steps.back().kind;
   return last == OutputKind::kBoxes || last == OutputKind::kNms || last == OutputKind::kTextBoxes;
-}
-
-// What the ops of a classifier make, before the output steps; nothing: it is none, or answers for several pictures at once.
-std::optional<ClassScores> form_of(const LoadedModel& loaded) {
-  const std::vector<TensorSpec>& made = loaded.chain.cuts[loaded.chain.output_cut()].tensors;
-  if (made.size() != 1 || made[0].shape.empty()) return std::nullopt;
-  if (made[0].dtype != DType::kFloat32 && made[0].dtype != DType::kFloat16) return std::nullopt;
-  const std::int64_t classes = made[0].shape.back();
-  const std::int64_t numbers = std::accumulate(made[0].shape.begin(), made[0].shape.end(), std::int64_t{1}, std::multiplies<>());
-  if (classes < 1 || numbers != classes) return std::nullopt;
-  const Graph& graph = loaded.model.graph();
-  const auto output = std::find_if(graph.outputs.begin(), graph.outputs.end(),
-                                   [&](TensorId id) { return graph.tensor(id).spec.name == made[0].name; });
-  if (output == graph.outputs.end()) return std::nullopt;
-  const Logits logits = find_logits(graph, *output);
-  ClassScores form{.numbers = std::vector<float>(static_cast<std::size_t>(classes)), .is_single = classes == 1};
-  if (logits.made_answer == kNoOp) return form;
-  const std::string& type = graph.op(logits.made_answer).type;
-  if (type != "Softmax" && type != "Sigmoid" && type != "LogSoftmax") return std::nullopt;
-  form.is_probability = type != "LogSoftmax";
-  form.is_single = logits.is_sigmoid || classes == 1;
-  return form;
 }
 
 // The small model's input has sizes of its own; the rest is as the large one has it.
@@ -90,7 +65,7 @@ FilterRule rule_for(const LoadedModel& large, const ModelGate& gate) {
   if (makes_boxes(rule.steps)) {
     rule.replaced = chain.cuts.back().tensors.at(0);
     rule.replaced.shape = {0, rule.replaced.shape.back()};
-  } else if (const auto form = form_of(large)) {
+  } else if (const auto form = class_scores_of(large)) {
     rule.main = {form->is_probability, form->is_single};
     rule.replaced = chain.cuts[chain.output_cut()].tensors[0];
   }
@@ -107,7 +82,7 @@ Result<FilterModel> FilterModel::load(const LoadedModel& large, const ModelGate&
   if (!loaded) return with_context(loaded.error(), fmt::format("the gate `filter {}`", printable(gate.name)));
   auto small = std::make_unique<LoadedModel>(std::move(*loaded));
   if (!picture_tensor(small->chain) || small->chain.input->batch != 1) return refused("its input must be a single image");
-  const auto scores = form_of(*small);
+  const auto scores = class_scores_of(*small);
   if (!scores) return refused("its model must output class scores");
   const std::size_t classes = scores->numbers.size();
   if (classes == 1 ? gate.looked_for != 1 : gate.looked_for >= classes)
@@ -115,7 +90,7 @@ Result<FilterModel> FilterModel::load(const LoadedModel& large, const ModelGate&
   if (makes_boxes(large.chain.output_steps)) {
     if (gate.yes) return refused("a filter cannot produce boxes, so a detector's filter takes `no` but not `yes`");
   } else {
-    const auto wanted = form_of(large);
+    const auto wanted = class_scores_of(large);
     if (!wanted)
       return refused("a filter needs a classifier or a detector, but the main model outputs neither classes nor boxes");
     if (wanted->numbers.size() != classes)
@@ -133,7 +108,7 @@ Result<ClassScores> FilterModel::scores_of(std::span<const std::byte> picture, c
   inputs[0].data = Buffer::copy_of(picture);
   TIDELINE_TRY(const std::vector<Tensor> made, run_.run_ops(inputs, cancel));
   TIDELINE_TRY(const Floats floats, Floats::of(view(made.at(0))));
-  ClassScores scores = *form_of(*small_);
+  ClassScores scores = *class_scores_of(*small_);
   if (floats.values().size() != scores.numbers.size())
     return Error{ErrorCode::kInvalidArgument, "the filter model's number of classes changed"};
   scores.numbers.assign(floats.values().begin(), floats.values().end());
@@ -155,7 +130,7 @@ Result<std::optional<std::vector<Tensor>>> FilterModel::answer(std::span<const s
 
 FilterRule FilterModel::rule() const {
   FilterRule rule = rule_for(large_, gate_);
-  if (const auto form = form_of(*small_)) rule.filter = {form->is_probability, form->is_single};
+  if (const auto form = class_scores_of(*small_)) rule.filter = {form->is_probability, form->is_single};
   return rule;
 }
 

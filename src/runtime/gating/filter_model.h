@@ -12,17 +12,11 @@
 #include <vector>
 
 #include "models/gates/filter_rule.h"
+#include "models/load/class_scores.h"
 #include "models/load/load.h"
 #include "models/load/unsplit.h"
 
 namespace tideline {
-
-// Numbers that say which class a picture is of.
-struct ClassScores {
-  std::vector<float> numbers;
-  bool is_probability = false;  // otherwise logits
-  bool is_single = false;       // each number has a probability of its own, not one that it shares with the others
-};
 
 class FilterModel {
  public:

@@ -12,10 +12,6 @@ namespace {
 // Motion filters and caches reduce a frame to their grid. From twice its size the result is that of the whole frame.
 constexpr std::uint32_t kGatedSideMin = 2 * kMotionGridSide;
 
-bool accepts_pixels(const LoadedModel& loaded) {
-  return picture_tensor(loaded.chain) && loaded.chain.input->encoding == ImageEncoding::kAny;
-}
-
 }  // namespace
 
 std::string frame_scale(const LoadedModel& loaded) {
@@ -32,6 +28,10 @@ std::string frame_scale(const LoadedModel& loaded) {
     section.resize = ResizeMode::kCrop;
   }
   return camera::scale_of(section);
+}
+
+bool accepts_pixels(const LoadedModel& loaded) {
+  return picture_tensor(loaded.chain) && loaded.chain.input->encoding == ImageEncoding::kAny;
 }
 
 bool takes_pixels_at_source(const LoadedModel& loaded, const Plan& plan, const Cluster& cluster) {

@@ -12,6 +12,9 @@ namespace tideline {
 // Empty if the model needs full-size frames: it takes batches, or a filter model with an input of its own looks at them.
 std::string frame_scale(const LoadedModel& loaded);
 
+// Whether the model takes an image, and accepts it as a PNG.
+bool accepts_pixels(const LoadedModel& loaded);
+
 // Whether the cluster's source decodes the frame, so that its pixels cross no link of the plan, and accepts a PNG.
 bool takes_pixels_at_source(const LoadedModel& loaded, const Plan& plan, const Cluster& cluster);
 

@@ -16,6 +16,7 @@
 #include "planning/fleet/site.h"
 #include "planning/fleet/task_routes.h"
 #include "planning/fleet/task_variants.h"
+#include "runtime/deploy/first_stage.h"
 
 namespace tideline::fleet {
 namespace {
@@ -53,6 +54,11 @@ void add_budget(const FleetParts& parts, const ManagedTask& task, TaskView& view
   if (place)
     for (const TaskRunner::SourcePlan& way : place->ways)
       if (way.terms.share > 0) options.insert(option_name(way.plan));
+  const auto is_exact_here = [](const TaskRunner::SourcePlan& way) {
+    return way.terms.share > 0 && way.plan.route.size() == 1 && way.plan.variant.empty();
+  };
+  if (const auto stage = check->first_stage(); stage && place && std::ranges::any_of(place->ways, is_exact_here))
+    options.insert(stage->option.variant);
   std::vector<std::string> clauses;
   if (const TaskPlacement& routes = task.assigned.plan.routes; place && routes.size() > 1) {
     std::vector<std::string> shares;
@@ -71,7 +77,7 @@ void add_budget(const FleetParts& parts, const ManagedTask& task, TaskView& view
   for (const std::string& option : check->withdrawn()) clauses.push_back(option + " is withdrawn");
   if (std::string progress = keeper.progress_of(lossy.folder); !progress.empty())
     clauses.push_back(std::move(progress));
-  else if (lossy.fitted_ms != 0 && lossy.options.empty())
+  else if (lossy.fitted_ms != 0 && lossy.options.empty() && !lossy.first_stage)
     clauses.emplace_back(std::ranges::any_of(lossy.following, &FollowingOption::is_within_budget)
                              ? "only following is within the budget"
                              : "no lossy option is within the budget");
