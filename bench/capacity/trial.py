@@ -42,8 +42,10 @@ class Server:
         return time.clock_gettime(~self.service.pid << 3 | 2)
 
     def ask(self, request: Request) -> Any:
-        body, headers = request, {}
-        if not isinstance(request, bytes):
+        headers = {}
+        if isinstance(request, bytes):
+            body = request
+        else:
             inputs = [{"name": name, "shape": x.shape, "datatype": "INT64", "parameters": {"binary_data_size": x.nbytes}}
                       for name, x in request.items()]
             head = json.dumps({"inputs": inputs, "parameters": {"binary_data_output": True}}).encode()

@@ -144,7 +144,7 @@ Status note_and_use(Result<LossyOptions> fit, const LossBudget& budget, LoadedMo
                     const TaskCaller& caller) {
   if (!fit) return with_context(fit.error(), "--max-loss");
   if (!budget.starts_unfitted() && fit->options.empty() && !fit->first_stage && needs_fit(*fit))
-    caller.note(fmt::format("results are exact until --max-loss has been measured on {} requests", SceneFrames::kCountMax));
+    caller.note(fmt::format("results are exact until --max-loss has been measured on up to {} inputs", SceneFrames::kCountMax));
   BudgetOffer offer{with_unfitted_options(budget, std::move(*fit))};
   for (const std::string& note : offer.lossy.notes) caller.note(printable(note, 400));
   note_unused_margin(budget, caller);

@@ -14,7 +14,6 @@
 #include "models/compress/run/int8_levels.h"
 #include "models/compress/run/sample_set.h"
 #include "models/load/class_scores.h"
-#include "planning/choose/cascade_choice.h"
 #include "runtime/budget/doubt_threshold.h"
 #include "runtime/executors/local_executor.h"
 
@@ -168,9 +167,7 @@ class QuickTrials {
     const bool holds = wants_cascade_ ? fit_threshold(run, form) : alone.is_within(budget_.max_loss);
     const double cost = form.cost, at_first = form.option.time + form.option.passed;
     if (wants_cascade_) least_cascade_time_ = std::min(least_cascade_time_.value_or(at_first), at_first);
-    if (holds && cost <= kQuickTimeMax && form.option.passed < passed_max_alone(form.option.time) &&
-        (!best_ || cost < best_->cost))
-      best_ = std::move(form);
+    if (holds && at_first <= kQuickTimeMax && (!best_ || cost < best_->cost)) best_ = std::move(form);
     return cost;
   }
 
@@ -230,7 +227,9 @@ class QuickTrials {
     }
     if (budget_.has_nodes && (variant_ || rejected)) found_.options.push_back(variant_ ? variant_->option : *rejected);
     if (!budget_.has_nodes && !wants_cascade_ && !best_ && rejected)
-      found_.notes.push_back(fmt::format("no int8: it reaches only {:.1f} % agreement", 100 * rejected->agreement));
+      found_.notes.push_back(fmt::format("no int8: its agreement of {:.1f} %{} does not confirm the budget",
+                                         100 * rejected->agreement,
+                                         rejected->failed_class.empty() ? "" : " (" + rejected->failed_class + ")"));
     return {};
   }
 

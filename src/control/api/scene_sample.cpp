@@ -1,4 +1,5 @@
 #include "control/api/scene_sample.h"
+#include <filesystem>
 
 #include <fmt/format.h>
 
@@ -6,7 +7,6 @@
 #include "core/image/image.h"
 #include "core/platform/files.h"
 #include "runtime/camera/camera.h"
-#include "runtime/gating/following.h"
 #include "runtime/pipeline/live_input.h"
 #include "runtime/pipeline/scaled_input.h"
 
@@ -46,9 +46,12 @@ Result<SceneFrames> record_frames(const std::string& address, double rate_hz, co
 Result<SceneFrames> read_frames(const std::string& folder, const LoadedModel& loaded) {
   TIDELINE_TRY(const std::vector<std::string> paths, input_files(loaded, folder));
   SceneFrames frames;
-  // A detector's frames may be a sequence. Other folders are often sorted by class.
+  // The images of one folder may be a camera's frames, whose order matters. Other inputs are often sorted by class.
   const std::size_t count = std::min(paths.size(), SceneFrames::kCountMax);
-  const std::size_t span = can_follow(loaded.chain) ? count : paths.size();
+  const bool is_sequence =
+      picture_tensor(loaded.chain) && !paths.empty() &&
+      std::filesystem::path(paths.front()).parent_path() == std::filesystem::path(paths.back()).parent_path();
+  const std::size_t span = is_sequence ? count : paths.size();
   for (std::size_t i = 0; i < count && !frames.is_full(); ++i) {
     const std::string& path = paths[i * span / count];
     if (!picture_tensor(loaded.chain)) {

@@ -13,7 +13,9 @@ namespace {
 // The part of the budget that confident results are expected to lose. The rest covers the error of that expectation.
 constexpr double kAimedShare = 0.85;
 // By which a result without any risk lowers the threshold, in units of the noise.
-constexpr double kLevelStep = 0.01;
+constexpr double kLevelStep = 0.02;
+// Close results are passed on also while the budget could afford them: they are the first to show that the inputs have changed.
+constexpr double kLevelMin = 1;
 // Bounds the rise after one result, which is large under a small budget.
 constexpr double kLevelRiseMax = 0.25;
 // How many pairs, results and checks the three means remember.
@@ -22,6 +24,7 @@ constexpr double kNoisePairs = 32, kPassedResults = 300, kRecentChecks = 400;
 constexpr double kTrustedDisagreements = 3;
 // An error of so many times the noise suggests other inputs, and so does this rise of the level.
 constexpr double kSurprisingError = 3, kSurprisingRise = 0.4;
+// They count as if the noise remembered only so many pairs, where they raise it.
 constexpr int kChecksAfterSurprise = 4;
 // A first stage can be exact on all inputs of a fit, and one wild error must fade again.
 constexpr double kNoiseMin = 1e-4, kErrorMax = 100;
@@ -70,13 +73,13 @@ Doubt resting_doubt(std::span<const MarginPair> pairs, double max_loss) {
   }
   std::ranges::sort(margins, std::greater<>());
   Doubt doubt{.noise = std::max(kNoiseMin, std::sqrt(squares / count))};
+  doubt.threshold = kLevelMin * doubt.noise;
   double errors = 0, confident = 0;
   for (const double margin : margins) {
     errors += chance_of_error(margin, doubt.noise);
-    if (errors > kAimedShare * max_loss * (confident + 1)) {
-      doubt.threshold = std::nextafter(margin, HUGE_VAL);
-      break;
-    }
+    if (errors > kAimedShare * max_loss * (confident + 1))
+      doubt.threshold = std::max(doubt.threshold, std::nextafter(margin, HUGE_VAL));
+    if (margin < doubt.threshold) break;
     ++confident;
   }
   doubt.passed = 1 - confident / count;
@@ -88,7 +91,7 @@ DoubtThreshold::DoubtThreshold(const Doubt& fitted, double max_loss, double pass
     : aim_(kAimedShare * max_loss),
       passed_max_(passed_max),
       variance_(fitted.noise * fitted.noise),
-      level_(fitted.threshold / noise()),
+      level_(std::max(kLevelMin, fitted.threshold / noise())),
       level_at_pair_(level_),
       passed_(fitted.passed) {}
 
@@ -101,7 +104,7 @@ bool DoubtThreshold::is_confident(double margin) {
   // The level rests where the expected loss is the aim. The checks correct the expectation.
   const double caution = std::max(1.0, (kTrustedDisagreements + found_) / (kTrustedDisagreements + expected_));
   const double risk = caution * chance_of_error(margin, noise()) / aim_;
-  level_ = std::max(0.0, level_ + std::min(kLevelRiseMax, kLevelStep * (risk - 1)));
+  level_ = std::max(kLevelMin, level_ + std::min(kLevelRiseMax, kLevelStep * (risk - 1)));
   level_at_pair_ = std::min(level_at_pair_, level_);
   // The jitter keeps the checks out of step with a periodic input.
   if (random_credit_ < 1) random_credit_ += kCheckedShare * 2 * static_cast<double>(random_()) / std::minstd_rand::max();
@@ -116,7 +119,7 @@ void DoubtThreshold::take_pair(const MarginPair& pair, bool was_confident) {
   }
   const double squared = squared_error(pair);
   if (squared > kSurprisingError * kSurprisingError * noise() * noise()) extra_checks_ = kChecksAfterSurprise;
-  variance_ += (squared - variance_) / kNoisePairs;
+  variance_ += (squared - variance_) / (extra_checks_ > 0 && squared > variance_ ? kChecksAfterSurprise : kNoisePairs);
   level_at_pair_ = level_;
 }
 

@@ -58,17 +58,17 @@ class SteeredCascade : public testing::TestWithParam<bool> {
   DoubtThreshold doubt_{{.noise = 1}, kDoubtBudget, 1};
 };
 
-TEST_P(SteeredCascade, SpendsTheBudgetAndNoMore) {
+TEST_P(SteeredCascade, KeepsTheBudgetAndPassesOnLittleMoreThanTheNoiseHides) {
   const CascadeOutcome outcome = run({}, 50'000);
   EXPECT_LT(outcome.loss, kDoubtBudget);
-  EXPECT_GT(outcome.loss, kDoubtBudget / 3);
-  EXPECT_LT(outcome.passed, 0.12);
+  // An eighth of the margins is below the noise.
+  EXPECT_LT(outcome.passed, 0.15);
   EXPECT_LT(outcome.checked, 0.03);
 }
 
-TEST_P(SteeredCascade, PassesNothingOnWhileNoInputIsClose) {
+TEST_P(SteeredCascade, PassesAlmostNothingOnWhileFewInputsAreClose) {
   run({.mean_margin = 100}, 500);
-  EXPECT_LT(run({.mean_margin = 100}, 2000).passed, 0.002);
+  EXPECT_LT(run({.mean_margin = 100}, 2000).passed, 0.01);
 }
 
 TEST_P(SteeredCascade, KeepsTheBudgetWhenTheMarginsShrink) {
@@ -82,6 +82,15 @@ TEST_P(SteeredCascade, KeepsTheBudgetWhenTheNoiseGrowsAndRecovers) {
   EXPECT_LT(run({.noise = 1.5}, 1000).loss, kDoubtBudget + 0.015);
   run({}, 10'000);
   EXPECT_LT(run({}, 2000).passed, 0.15);
+}
+
+TEST_P(SteeredCascade, NoticesOtherInputsAlsoAfterALongTimeWithoutDoubt) {
+  double loss = 0;
+  for (int change = 0; change < 20; ++change) {
+    run({.mean_margin = 10}, 20'000);
+    loss += run({.mean_margin = 2, .noise = 1}, 200).loss / 20;
+  }
+  EXPECT_LT(loss, GetParam() ? 0.04 : 0.07);
 }
 
 TEST_P(SteeredCascade, GivesUpWhenNoMarginCanBeTrusted) {
