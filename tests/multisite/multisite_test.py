@@ -1,5 +1,6 @@
 """Two shops and their server on loopback. The decisions have unit tests in src/control/multisite; bench/sites has NAT and kills."""
 import json
+import re
 import shutil
 import signal
 import unittest
@@ -51,8 +52,14 @@ class Rollout(Case):
         self.assertEqual(len(shops.hashes("south")), 2)
         self.assertEqual([alarm for alarm in sorted(shops.alarms()) if alarm[:2] != ("north", "silent")],
                          [("north", "rollout", "start"), ("south", "silent", "end"), ("south", "silent", "start")])
+
+        def north_config():
+            return self.folder / "north" / re.search(r'config: "?([^"\s,}]+)', (self.folder / "north/fleet.yaml").read_text())[1]
+
+        north_config().write_text(north_config().read_text().replace("iou: 0.61", "iou: 0.62"))
         shops.watch("--previous")
         shops.wait_until_all_run("v1")
+        self.assertIn("iou: 0.62", north_config().read_text())
         self.assertEqual(shops.hashes("south")[-1], v1)
 
         # A removed site works alone.
@@ -66,10 +73,12 @@ class Rollout(Case):
         shops.sites["north"].stop(signal.SIGINT)
         shutil.copytree(self.folder / "north", self.folder / "east", symlinks=True, ignore=shutil.ignore_patterns("*.sock"))
         self.assertIn("is a copy", self.tideline("watch --site east", exit_code=3).stderr)
+        (history := self.folder / "east/fleet.yaml.state.visits").write_text("of north")
         shops.start("east", "--identity", "new", "--dashboard", "off")
         shops.wait("the copy does not run", lambda: shops.events("north")[-1]["site"].startswith("east-"))
         self.assertEqual(shops.status("east")["links"], [])
         self.assertFalse((self.folder / "east/trust/uplink").exists())
+        self.assertFalse(history.exists() and history.read_bytes() == b"of north")
 
 
 if __name__ == "__main__":

@@ -209,11 +209,16 @@ Status Follower::follow_order(const Order& order) {
 
 Result<HeldVersion> Follower::fetch(const HeldVersion& held) {
   const Order& order = download_->order();
+  // A fast link passes the allowance long before the meter shows it.
+  const Bytes received = download_->received_bytes(),
+              used = coordinator_.view()->monthly.value_or(fleet::MonthlyUse()).used_bytes;
   const auto on_progress = [&](Bytes done, Bytes total) -> Status {
     // A version on trial must not stay for as long as a download may take.
     if (own_.phase == Phase::kTrial) TIDELINE_CHECK_OK(judge());
     show(order.number, Phase::kDownloading, fmt::format("{} of {}", format_bytes(done), format_bytes(total)));
-    if (const auto month = coordinator_.view()->monthly; month && month->is_held)
+    if (const auto month = coordinator_.view()->monthly;
+        month &&
+        (month->is_held || (month->budget_bytes > 0 && used + download_->received_bytes() - received > month->allowed_bytes)))
       return Error{ErrorCode::kOverloaded, "the download of a model waits for the monthly budget"};
     const MutexLock lock(mutex_);
     return orders_ && orders_->order.id != order.id ? Status(Error{ErrorCode::kCancelled, "the server wants another version"})
@@ -285,6 +290,8 @@ Status Follower::switch_to(const Order& order) {
 Status Follower::return_to_previous(Membership next) {
   checks_->stop();
   TIDELINE_TRY(const auto edit, site::FolderEdit::begin(folder_, stop_));
+  if (const Status carried = carry_edits_back(folder_, next.current, next.previous); !carried)
+    tell(fmt::format("the edits of {} do not fit the previous version: {}", next.current.config, carried.error().message));
   next.current = std::exchange(next.previous, {});
   TIDELINE_CHECK_OK(stage_switch(*edit, next));
   // That version has run here, and no check may keep the site from it.

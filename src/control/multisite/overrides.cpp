@@ -6,6 +6,8 @@
 #include <set>
 #include <vector>
 
+#include <fmt/ranges.h>
+
 #include "core/base/yaml.h"
 #include "core/yaml_edit/yaml_edit.h"
 
@@ -52,6 +54,29 @@ std::optional<std::string> position_of_step(const YamlNode& own, const std::stri
   return found == names.end() ? std::nullopt : std::optional(std::to_string(found - names.begin()));
 }
 
+// A site's `labels` name the classes in the order of the version that it was sent, and the next one may have another. So its
+// names follow those that they have replaced. `sent` and `coming` are null without the key.
+Result<std::string> carried_labels(const YamlNode* sent, const YamlNode& own, const YamlNode* coming) {
+  const auto text = [](const YamlNode* node) { return node != nullptr ? flow_yaml(*node) : ""; };
+  const bool is_file = sent != nullptr && !sent->list() && text(sent).contains('.');
+  if (text(sent) == text(coming) && !is_file) return flow_yaml(own);
+  if (sent == nullptr || coming == nullptr || !sent->list() || !coming->list() || !own.list() ||
+      own.list()->size() != sent->list()->size())
+    return Error{ErrorCode::kInvalidArgument,
+                 "the site's own `labels` may not fit the classes of the new version: undo that edit"};
+  const std::vector<YamlNode> old_names = *sent->list(), own_names = *own.list();
+  std::map<std::string, std::string> renamed;
+  for (std::size_t i = 0; i < old_names.size(); ++i) renamed.emplace(flow_yaml(old_names[i]), flow_yaml(own_names[i]));
+  std::vector<std::string> names;
+  for (const std::vector<YamlNode> new_names = *coming->list(); const YamlNode& name : new_names)
+    names.push_back(renamed.try_emplace(flow_yaml(name), flow_yaml(name)).first->second);
+  return fmt::format("[{}]", fmt::join(names, ", "));
+}
+
+const YamlNode* child_named(const YamlChildren& children, const std::string& key) {
+  return children.contains(key) ? &children.at(key) : nullptr;
+}
+
 struct OverrideMerge {
   std::string text;
   std::string name;
@@ -71,8 +96,12 @@ struct OverrideMerge {
       if (!target) return Error{ErrorCode::kInvalidArgument, "the new version has no step for the site's own " + *flow(kept)};
       std::vector<std::string> inner = path;
       inner.push_back(*target);
-      if (sent.contains(key) && kept.contains(key) && coming.contains(*target) && have_same_parts(sent.at(key), kept.at(key)) &&
-          (kept.at(key).map() ? coming.at(*target).map().has_value() : coming.at(*target).list().has_value())) {
+      if (key == "labels" && kept.contains(key)) {
+        TIDELINE_TRY(const std::string labels, carried_labels(child_named(sent, key), kept.at(key), child_named(coming, key)));
+        TIDELINE_TRY(text, edit_yaml(text, name, inner, labels));
+      } else if (sent.contains(key) && kept.contains(key) && coming.contains(*target) &&
+                 have_same_parts(sent.at(key), kept.at(key)) &&
+                 (kept.at(key).map() ? coming.at(*target).map().has_value() : coming.at(*target).list().has_value())) {
         TIDELINE_CHECK_OK(merge(sent.at(key), kept.at(key), coming.at(*target), inner));
       } else if (kept.contains(key) || coming.contains(key)) {
         TIDELINE_TRY(text, edit_yaml(text, name, inner, flow(kept)));

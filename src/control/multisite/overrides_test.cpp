@@ -35,6 +35,20 @@ TEST(Overrides, ARemovedKeyStaysRemoved) {
   EXPECT_EQ(canonical(with_overrides(kSent, own, kSent, "").value()), canonical(own));
 }
 
+TEST(Overrides, OwnLabelsFollowTheirClassOrRefuseTheVersion) {
+  const auto carried = [](const std::string& sent, const std::string& own, const std::string& next) -> std::string {
+    const auto file = [](const std::string& labels) { return "output: {labels: " + labels + "}\n"; };
+    const auto text = with_overrides(file(sent), file(own), file(next), "");
+    return text ? canonical(*text) : "";
+  };
+  EXPECT_EQ(carried("[person, car]", "[customer, car]", "[car, dog, person]"),
+            canonical("output: {labels: [car, dog, customer]}"));
+  EXPECT_EQ(carried("coco", "[customer]", "coco"), canonical("output: {labels: [customer]}"));
+  EXPECT_EQ(carried("coco", "[customer]", "voc"), "");
+  EXPECT_EQ(carried("names.txt", "[customer]", "names.txt"), "");
+  EXPECT_EQ(carried("[person, car]", "[customer]", "[car, person]"), "");
+}
+
 TEST(Overrides, OneWithoutAPlaceIsAnError) {
   const char* const own = "input: {size: 640}\noutput: {labels: [a], steps: [decode, nms: {score: 0.6, iou: 0.5}]}\n";
   EXPECT_FALSE(with_overrides(kSent, own, "input: {size: 640}\noutput: {steps: [softmax]}\n", ""));

@@ -64,6 +64,17 @@ Status carry_overrides(const std::string& folder, const HeldVersion& current, co
   return write_private_file(path, text);
 }
 
+Status carry_edits_back(const std::string& folder, const HeldVersion& current, const HeldVersion& previous) {
+  // The settings of a server's version are not for the site's own model.
+  if (current.sent_config.empty() || previous.sent_config.empty()) return {};
+  const std::string path = site::path_in(folder, previous.config);
+  TIDELINE_TRY(const std::string before, read_file(path, limits::kYamlFileBytesMax));
+  TIDELINE_TRY(const std::string own, read_file(site::path_in(folder, current.config), limits::kYamlFileBytesMax));
+  TIDELINE_TRY(const std::string carried, with_overrides(previous.sent_config, before, current.sent_config, current.config));
+  TIDELINE_TRY(const std::string text, with_overrides(carried, own, before, previous.config));
+  return text == before ? Status() : write_private_file(path, text);
+}
+
 Status stage_switch(site::FolderEdit& edit, const Membership& membership) {
   TIDELINE_TRY(watch::FleetText text, fleet_text_in(edit.folder()));
   const std::optional<std::size_t> index = text.find("models", membership.entry);

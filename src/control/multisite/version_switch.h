@@ -15,6 +15,8 @@ namespace tideline::multisite {
 Result<bool> find_replaced_model(const site::FolderEdit& edit, const std::string& input, Membership& membership);
 // Writes the site's overrides of `current` into the model.yaml of `next`, which does not run yet.
 Status carry_overrides(const std::string& folder, const HeldVersion& current, const HeldVersion& next);
+// Writes the edits that the site has made since it left `previous` into that version's model.yaml.
+Status carry_edits_back(const std::string& folder, const HeldVersion& current, const HeldVersion& previous);
 // Stages the membership, and gives its entry of the fleet file its current version.
 Status stage_switch(site::FolderEdit& edit, const Membership& membership);
 // Deletes the folders of versions that the membership and the fleet file do not name, except that of `coming`.

@@ -88,10 +88,13 @@ Result<std::string> renew_identity(const std::string& folder) {
     TIDELINE_CHECK_OK(write_private_file(file, text));
   }
   std::error_code error;
-  // The spools hold the original's events, which it delivers itself.
-  std::vector<std::filesystem::path> gone{path_in(folder, kTrustFolder), path_in(folder, kSitesFolder)};
+  // Its history, undelivered events, traffic and fits are the original's too.
+  std::vector<std::filesystem::path> gone{path_in(folder, kTrustFolder), path_in(folder, kSitesFolder),
+                                          path_in(folder, kNodeFolder), file + ".profiles"};
+  const std::string state = std::string(kFleetFile) + ".state";
   for (std::filesystem::directory_iterator each(folder, error), end; !error && each != end; each.increment(error))
-    if (each->path().filename().native().starts_with(std::string(kFleetFile) + ".state.answers")) gone.push_back(each->path());
+    if (const std::string name = each->path().filename(); name.starts_with(state) && name != state + ".models")
+      gone.push_back(each->path());
   for (const std::filesystem::path& path : gone)
     if (std::filesystem::remove_all(path, error); error)
       return Error{ErrorCode::kInvalidArgument,
