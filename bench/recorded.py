@@ -48,6 +48,12 @@ def main_result(lines: list[str]) -> str:
                  for row in rows if row["Load"] == rows[-1]["Load"])
 
 
+def capacity_result(lines: list[str]) -> str:
+    return table({"model": row["Model"], "budget": row["Budget"], "agreement": row["Agreement"],
+                  "over ONNX Runtime": row["Over ONNX Runtime"], "over the best peer": row["Over that peer"]}
+                 for row in printed_rows(lines))
+
+
 @dataclasses.dataclass(frozen=True)
 class Benchmark:
     commands: list[str]  # for bash, in the root of the repository
@@ -104,3 +110,5 @@ BENCHMARKS = {
                        needs_idle=False, page=METHODS),
     "predicted": Benchmark(['"$BIN/split_bench" plans']),
 }
+# The README's markers, each with the benchmark that it summarises.
+README_RESULTS = {"main result": ("neighbour", main_result), "capacity result": ("capacity", capacity_result)}
