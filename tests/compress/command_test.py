@@ -43,7 +43,7 @@ class Command(StripesCase):
         self.assertLess(sizes[-1], sizes[0])
 
     def test_six_samples_confirm_neither_a_limit_nor_full_accuracy(self):
-        report = self.compress("--method svd --set error=0.01 --input frames --samples 24 --max-loss 1% --out few.onnx", 4)
+        report = self.compress("--method int8 --input frames --samples 24 --max-loss 1% --out few.onnx", 4)
         self.assertEqual((report["held_out_samples"], report["after"]["accuracy"], report["ok"]), (6, 1, False))
         self.assertLess(report["variant_accuracy"], 0.9)
 

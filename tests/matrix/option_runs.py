@@ -144,8 +144,9 @@ def observe(site, entry, task, lines):
                 require("result" in response, str(response))
                 boxes = response["result"]["boxes"]
             elif entry == DETECTOR:
-                state = wait("no deployment", lambda: [line for line in lines if ": running on " in line])
-                require("running on the cluster" in state[0], "the detector does not use the cluster")
+                if task.cluster:
+                    state = wait("no deployment", lambda: [line for line in lines if ": running on " in line])
+                    require("running on the cluster" in state[0], "the detector does not use the cluster")
                 before, boxes = counters(), detect(site)
             else:
                 wait("too few events", lambda: sum(map(is_complete, read_events(site))) >= task.results)

@@ -177,7 +177,7 @@ CACHE, CAMERA, SOURCES = {"cache": "features", "at": "c"}, {"camera": "door"}, {
 TRAITS = {"the model's noise": Task({}, config={"noise": {"after": "a", "mechanism": "laplace", "epsilon": 300, "clip": 1}}),
           "early exits and feature caches": Task({}, config={"gates": [CACHE]}),
           "gates at the source": Task({}, config={"gates": [{"cache": "picture"}]}),
-          "a model in this process": Task({}, cluster=None)}
+          "a model in this process": Task({}, cluster=None), "--cluster": Task({})}
 FLEET_TRAITS = {
     "the model's state": Task({}, config={"state": [{"input": "before", "output": "after"}]}),
     "the model's variants": Task({}, "varied"),
