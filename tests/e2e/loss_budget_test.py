@@ -678,7 +678,7 @@ class DetectorBudget(BudgetSite):
         self.assertEqual(camera.connections, 1)
 
     def test_following_can_be_turned_off(self):
-        self.assertIn("needs --cluster with --following off", self.tideline(self.RUN + " --following off", exit_code=3).stderr)
+        self.assertNotIn("followed", self.tideline(self.RUN + " --following off").stdout)
         self.start_site()
         self.task["following"] = "off"
         self.write_fleet(profiles=PROFILES)

@@ -139,8 +139,7 @@ class ScaledVideo(Case):
         for words, code, message in ((f"{plan} frames --max-loss 0.03", 2, "such as 3%"),
                                      (f"{plan} frames/01.png --max-loss 3%", 3, "at least 40 frames"),
                                      (f"{plan} frames --max-loss 3% --limit leakage=0.5", 3, "original model only"),
-                                     (f"{plan} frames --bandwidth 1Mbit/s", 2, "replaces --cluster"),
-                                     ("serve digits.onnx --max-loss 3%", 3, "needs --cluster")):
+                                     (f"{plan} frames --bandwidth 1Mbit/s", 2, "replaces --cluster")):
             with self.subTest(words):
                 self.assertIn(message, self.tideline(words, exit_code=code).stderr)
 
