@@ -72,7 +72,7 @@ BENCHMARKS = {
                        '--repeat "${SITE_RUNS:-3}"'],
                       "Medians of the valid runs, and one cold start.",
                       lambda lines: "![Frames on time with and without Tideline](site.svg)\n\n" + site_tables(lines)),
-    "capacity": Benchmark(["bench/capacity/run resnet18 resnet50 minilm"], "One run on 250 held-out inputs for each model."),
+    "capacity": Benchmark(["bench/capacity/run resnet18 deit minilm"], "One run on 250 held-out inputs for each model."),
     "six": Benchmark(['"$PYTHON" bench/site/trial.py --scene "$SITE_SCENE" --model "$YOLOX_NANO" --cameras 6 --kbit 100 '
                       '--margin 0.1 --crf 29 --no-cold --side tideline hybrid --trace ${SITE_TRACES:-steady fading driving} '
                       '--repeat "${SITE_RUNS:-3}"'],
