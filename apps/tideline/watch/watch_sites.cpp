@@ -51,7 +51,6 @@ void add_sites_options(CLI::App& command, SitesArguments& arguments) {
       .add_option("--join", arguments.join,
                   "Join the server that has invited this site, and take its model unless one is named. --unset join leaves it")
       ->type_name("HOST[:PORT]")
-
       ->excludes("--cluster");
   command
       .add_option("--token-file", arguments.token_file, "With --join: the file with the invitation's token; - is standard input")

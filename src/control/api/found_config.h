@@ -23,7 +23,7 @@ class FoundConfig {
  public:
   // Sets an empty `arguments.config` by `arguments.input`, and replaces a live source there with its first frame.
   static Result<FoundConfig> find(const TaskCaller& caller, ModelArguments& arguments);
-  // For pictures that somebody else reads; `photo`: one of them, or empty. `is_of_camera`: all have its shape.
+  // For pictures that the caller reads; `photo`: one of them, or empty. `is_of_camera`: all have its shape.
   static Result<FoundConfig> for_pictures(const TaskCaller& caller, ModelArguments& arguments, const std::string& photo,
                                           bool is_of_camera = false);
 

@@ -85,7 +85,7 @@ struct Manifest {
   std::string model = {};  // two of `files`
   std::string config = {};
   std::string input = {};    // images, sound or readings
-  bool is_inferred = false;  // nobody has written `config`
+  bool is_inferred = false;  // `config` is generated
   std::vector<VersionFile> files = {};
   bool operator==(const Manifest&) const = default;
 };
