@@ -1,6 +1,7 @@
 """An accuracy budget that int8 alone cannot keep, on one machine, across a link and in a fleet. Python's onnxruntime judges.
 
-The classifier has 100 classes whose logits lie close together. Costs are frozen, with int8 at 0.3 of the original's time.
+The classifier has 100 classes whose logits lie close together. It has one layer, so that a fit finds the same int8 form on
+whichever live inputs it records. Costs are frozen, with int8 at 0.3 of the original's time.
 """
 import itertools
 import json
@@ -15,7 +16,7 @@ import onnxruntime
 from harness import Case, frozen_costs, wait_for, write_json
 from onnx import TensorProto, helper, numpy_helper
 
-WIDTH = 64
+WIDTH = 256
 BUDGET = 0.03
 
 
@@ -28,9 +29,8 @@ def save_model(path, nodes, inputs, output, weights):
 
 def write_classifier(path):
     random = numpy.random.default_rng(1)
-    weights = {"a": random.normal(size=(WIDTH, 256)) / 8,
-               "b": random.normal(size=(256, 1)) / 8 + random.normal(size=(256, 100)) / 40}
-    save_model(path, [("MatMul", "x a", "h"), ("Relu", "h", "g"), ("MatMul", "g b", "logits")],
+    weights = {"b": random.normal(size=(WIDTH, 1)) / 8 + random.normal(size=(WIDTH, 100)) / 40}
+    save_model(path, [("Relu", "x", "g"), ("MatMul", "g b", "logits")],
                ("x", TensorProto.FLOAT, ["batch", WIDTH]), ("logits", TensorProto.FLOAT, ["batch", 100]), weights)
 
 
