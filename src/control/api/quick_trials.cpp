@@ -60,6 +60,8 @@ class QuickTrials {
     if (best_) {
       if (!best_->onnx.empty()) TIDELINE_CHECK_OK(write_file_atomic(variant_file(budget_.folder, best_->option), best_->onnx));
       found_.first_stage = best_->option;
+    } else if (budget_.tries_first_stage && !wants_cascade_ && picks_best_class(loaded_)) {
+      found_.notes.emplace_back("no cascade: on a cluster the results must have two scores, as `topk` with `k: 2` gives them");
     } else if (least_cascade_time_) {
       found_.notes.push_back(
           fmt::format("no cascade: on these inputs it takes {:.0f} % of the time", 100 * *least_cascade_time_));
@@ -241,8 +243,10 @@ class QuickTrials {
   const LoadedModel& loaded_ = *budget_.loaded;
   // On the CPU, times are the calling thread's.
   const EngineChoice engine_{.options = {.threads = usual_threads(budget_.device)}, .device = budget_.device};
+  // A cascade learns from the original's margins, and nodes return only results.
+  const bool wants_cascade_ =
+      budget_.tries_first_stage && (budget_.has_nodes ? LogitReader::of_results : LogitReader::of_scores)(loaded_).has_value();
   // Nodes run a form that passes nothing on as a variant.
-  const bool wants_cascade_ = budget_.tries_first_stage && picks_best_class(loaded_);
   const bool wants_first_stage_ = wants_cascade_ || (budget_.tries_first_stage && !budget_.has_nodes);
   double frozen_time_ = 1;
   std::shared_ptr<Executor> original_;

@@ -7,5 +7,5 @@ tideline_library(load ONCE
           tideline_signal tideline_stated tideline_tensor
   PRIVATE tideline_hub tideline_yaml_edit fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(load_test
-  SOURCES answer_checks_test.cpp compare_test.cpp inputs_test.cpp load_test.cpp
+  SOURCES answer_checks_test.cpp class_scores_test.cpp compare_test.cpp inputs_test.cpp load_test.cpp
   DEPENDS tideline_api tideline_choose tideline_load tideline_zoo onnx_proto nlohmann_json::nlohmann_json)

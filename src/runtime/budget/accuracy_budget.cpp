@@ -120,7 +120,9 @@ bool AccuracyBudget::note_motion(const std::vector<Box>& boxes) {
   return count_moved(boxes, last_boxes_, score) > 0;
 }
 
-bool AccuracyBudget::is_near_finest() const { return quantiser_ <= settings_.quantiser.least + settings_.quantiser.down / 2; }
+bool AccuracyBudget::is_at_finest(const Option& option) const {
+  return is_steered(option) && !option.follows && quantiser_ <= settings_.quantiser.least + settings_.quantiser.down / 2;
+}
 
 std::optional<Check::Reason> AccuracyBudget::reason_to_check(const Option& option, const std::vector<Box>& boxes,
                                                              bool shows_motion) {
@@ -176,9 +178,8 @@ std::optional<Check> AccuracyBudget::take_result(const Option& option, std::span
   // It was in flight when its option was withdrawn.
   if (!allows(base)) return std::nullopt;
   const bool has_dial = terms_.threshold && !outputs.empty() && (is_steered(base) || may_follow(base));
-  const bool is_at_limit = is_steered(base) && !option.follows && is_near_finest();
   // Video that cannot become finer is checked as a fitted option is.
-  const bool is_due = drift_.count_result(base.name(), (!has_dial || is_at_limit) && can_check());
+  const bool is_due = drift_.count_result(base.name(), (!has_dial || is_at_finest(option)) && can_check());
   if (option.is_exact() && !has_dial) return std::nullopt;
   Record& record = record_of(base);
   ++record.results;
@@ -280,7 +281,7 @@ std::optional<SceneAgreement> AccuracyBudget::judge(Millis now, const Check& che
   if (record == records_.end()) return std::nullopt;
   if (check.reason == Check::Reason::kRandom) record->second.agreement.add(reference, outputs);
   // Following ends by its dial, and video fails only once it cannot become finer.
-  if (check.reason != Check::Reason::kChosen && !option.follows && (!is_steered(option) || is_near_finest()))
+  if (check.reason != Check::Reason::kChosen && (is_steered(option) ? is_at_finest(option) : !option.follows))
     drift_.compare(option.name(), reference, outputs);
   std::optional<double> loss = terms_.threshold ? loss_of(reference.front(), outputs.front()) : std::nullopt;
   // Without a margin, a result that was chosen for a doubtful score would count its flicker far too often.

@@ -100,7 +100,8 @@ class AccuracyBudget {
   double ceiling() const;
   // Returns whether a reported box has moved.
   bool note_motion(const std::vector<Box>& boxes);
-  bool is_near_finest() const;
+  // Whether it is video that cannot become finer.
+  bool is_at_finest(const Option& option) const;
   std::optional<Check::Reason> reason_to_check(const Option& option, const std::vector<Box>& boxes, bool shows_motion);
   // From 0 to 1. Nothing: neither result has a box.
   std::optional<double> loss_of(const Tensor& reference, const Tensor& result) const;

@@ -30,7 +30,7 @@ struct CascadeOutcome {
   double loss = 0, passed = 0, checked = 0;
 };
 
-class SteeredCascade : public testing::TestWithParam<bool> {
+class SteeredCascade : public testing::Test {
  protected:
   SteeredCascade() {
     std::vector<MarginPair> sample(100);
@@ -38,14 +38,13 @@ class SteeredCascade : public testing::TestWithParam<bool> {
     doubt_ = DoubtThreshold(resting_doubt(sample, kDoubtBudget), kDoubtBudget, 0.6);
   }
 
-  // The parameter: whether the second stage runs in this process, and so returns its logits.
   CascadeOutcome run(const NoisyInputs& inputs, int count) {
     CascadeOutcome outcome;
     for (int i = 0; i < count && !doubt_.saves_nothing(); ++i) {
       const MarginPair pair = inputs.next(random_);
       const bool is_confident = doubt_.is_confident(pair.quick);
       const bool is_checked = is_confident && (doubt_.takes_random_check() || doubt_.takes_extra_check());
-      if (is_checked || (!is_confident && GetParam())) doubt_.take_pair(pair, is_confident);
+      if (is_checked || !is_confident) doubt_.take_pair(pair, is_confident);
       outcome.loss += is_confident && pair.exact < 0 ? 1.0 / count : 0;
       outcome.passed += is_confident ? 0 : 1.0 / count;
       outcome.checked += is_checked ? 1.0 / count : 0;
@@ -58,7 +57,7 @@ class SteeredCascade : public testing::TestWithParam<bool> {
   DoubtThreshold doubt_{{.noise = 1}, kDoubtBudget, 1};
 };
 
-TEST_P(SteeredCascade, KeepsTheBudgetAndPassesOnLittleMoreThanTheNoiseHides) {
+TEST_F(SteeredCascade, KeepsTheBudgetAndPassesOnLittleMoreThanTheNoiseHides) {
   const CascadeOutcome outcome = run({}, 50'000);
   EXPECT_LT(outcome.loss, kDoubtBudget);
   // An eighth of the margins is below the noise.
@@ -66,40 +65,38 @@ TEST_P(SteeredCascade, KeepsTheBudgetAndPassesOnLittleMoreThanTheNoiseHides) {
   EXPECT_LT(outcome.checked, 0.03);
 }
 
-TEST_P(SteeredCascade, PassesAlmostNothingOnWhileFewInputsAreClose) {
+TEST_F(SteeredCascade, PassesAlmostNothingOnWhileFewInputsAreClose) {
   run({.mean_margin = 100}, 500);
   EXPECT_LT(run({.mean_margin = 100}, 2000).passed, 0.01);
 }
 
-TEST_P(SteeredCascade, KeepsTheBudgetWhenTheMarginsShrink) {
+TEST_F(SteeredCascade, KeepsTheBudgetWhenTheMarginsShrink) {
   run({.mean_margin = 100}, 2000);
   EXPECT_LT(run({.mean_margin = 1}, 1000).loss, kDoubtBudget + 0.01);
   EXPECT_FALSE(doubt_.saves_nothing());
 }
 
-TEST_P(SteeredCascade, KeepsTheBudgetWhenTheNoiseGrowsAndRecovers) {
+TEST_F(SteeredCascade, KeepsTheBudgetWhenTheNoiseGrowsAndRecovers) {
   run({}, 2000);
   EXPECT_LT(run({.noise = 1.5}, 1000).loss, kDoubtBudget + 0.015);
   run({}, 10'000);
   EXPECT_LT(run({}, 2000).passed, 0.15);
 }
 
-TEST_P(SteeredCascade, NoticesOtherInputsAlsoAfterALongTimeWithoutDoubt) {
+TEST_F(SteeredCascade, NoticesOtherInputsAlsoAfterALongTimeWithoutDoubt) {
   double loss = 0;
   for (int change = 0; change < 20; ++change) {
     run({.mean_margin = 10}, 20'000);
     loss += run({.mean_margin = 2, .noise = 1}, 200).loss / 20;
   }
-  EXPECT_LT(loss, GetParam() ? 0.04 : 0.07);
+  EXPECT_LT(loss, kDoubtBudget + 0.01);
 }
 
-TEST_P(SteeredCascade, GivesUpWhenNoMarginCanBeTrusted) {
+TEST_F(SteeredCascade, GivesUpWhenNoMarginCanBeTrusted) {
   run({}, 2000);
   run({.wild_share = 0.2}, 3000);
   EXPECT_TRUE(doubt_.saves_nothing());
 }
-
-INSTANTIATE_TEST_SUITE_P(SecondStage, SteeredCascade, testing::Bool());
 
 TEST(MarginPairs, AreOfTheLeastConfidentRowAndNegativeForAnotherClass) {
   const std::array<double, 6> quick{9, 1, 0, -5, -4, -7}, same{9, 1, 0, -6, -4, -9}, other{9, 1, 0, -6, -4, -1};

@@ -5,4 +5,4 @@ tideline_library(deploy
   DEPENDS tideline_adapt tideline_choose tideline_client tideline_executors tideline_gating tideline_load tideline_pipeline
           tideline_budget tideline_cascade tideline_events tideline_health tideline_multiview tideline_task
   PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
-tideline_test(loss_check_test SOURCES loss_check_test.cpp DEPENDS tideline_deploy)
+tideline_test(loss_check_test SOURCES first_stage_test.cpp loss_check_test.cpp DEPENDS tideline_deploy tideline_zoo)

@@ -8,6 +8,13 @@
 namespace tideline {
 namespace {
 
+// A route in this process returns them beside the result.
+std::optional<ClassLogits> logits_in(const InferResponse& exact, const FirstStage& stage) {
+  if (const auto* const logits = std::any_cast<ClassLogits>(&exact.details)) return *logits;
+  const bool is_computed = !exact.gate && !exact.origin.is_repeated && !exact.origin.is_shared;
+  return is_computed && stage.results ? stage.results->read(exact.outputs) : std::nullopt;
+}
+
 class StagedExecutor final : public BlockingExecutor {
  public:
   StagedExecutor(std::shared_ptr<Executor> routes, std::shared_ptr<LossCheck> check, std::string source)
@@ -34,8 +41,8 @@ class StagedExecutor final : public BlockingExecutor {
     InferRequest passed = request;
     passed.timeout -= spent;
     TIDELINE_TRY(InferResponse exact, routes_->run(passed));
-    // A route in this process returns its logits, which makes it a check that costs nothing.
-    if (const auto* const reference = std::any_cast<ClassLogits>(&exact.details); logits != nullptr && reference != nullptr)
+    // That makes it a check which costs nothing.
+    if (const std::optional<ClassLogits> reference = logits_in(exact, *stage); logits != nullptr && reference)
       check_->take_passed_result(*logits, *reference);
     exact.latency += spent;
     // A dispatcher counts it as the source's time, and a slowdown is still that of the node alone.
@@ -59,7 +66,7 @@ Result<std::shared_ptr<const FirstStage>> FirstStage::open(const FirstStageOptio
                                                            EngineChoice engine, double passed_max, const CancelToken& cancel) {
   engine.uses_bfloat16 = option.variant == kBfloat16Option;
   TIDELINE_TRY(std::shared_ptr<Executor> model, open_local_for_budget(loaded, engine, cancel));
-  return std::make_shared<const FirstStage>(FirstStage{option, std::move(model), passed_max});
+  return std::make_shared<const FirstStage>(FirstStage{option, std::move(model), passed_max, LogitReader::of_results(loaded)});
 }
 
 std::shared_ptr<Executor> behind_first_stage(std::shared_ptr<Executor> routes, std::shared_ptr<LossCheck> check,

@@ -4,9 +4,11 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "models/engine/devices.h"
+#include "models/load/class_scores.h"
 #include "models/load/load.h"
 #include "planning/choose/lossy_options.h"
 #include "runtime/executors/executor.h"
@@ -18,7 +20,8 @@ class LossCheck;
 struct FirstStage {
   FirstStageOption option;
   std::shared_ptr<Executor> model;
-  double passed_max = 0;  // as for budget::DoubtThreshold
+  double passed_max = 0;               // as for budget::DoubtThreshold
+  std::optional<LogitReader> results;  // of the routes
 
   // `loaded` is the option's file, or the original if it has none; it need not outlive the stage.
   static Result<std::shared_ptr<const FirstStage>> open(const FirstStageOption& option, const LoadedModel& loaded,

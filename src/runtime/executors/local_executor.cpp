@@ -1,8 +1,6 @@
 #include "runtime/executors/local_executor.h"
 
 #include <algorithm>
-#include <cmath>
-#include <limits>
 
 #include <fmt/format.h>
 
@@ -10,9 +8,7 @@
 #include "core/tensor/strings.h"
 #include "models/cores/shared_graph.h"
 #include "models/engine/segment_session.h"
-#include "models/load/class_scores.h"
 #include "models/model/streamed.h"
-#include "models/output/floats.h"
 #include "models/output/score_margin.h"
 
 namespace tideline {
@@ -114,17 +110,15 @@ Result<std::shared_ptr<Executor>> open_blocks(const LoadedModel& loaded, const C
 class ScoringExecutor final : public BlockingExecutor {
  public:
   // `steps` is null if the model has none.
-  ScoringExecutor(std::shared_ptr<Executor> ops, std::shared_ptr<Executor> steps, ClassScores form)
-      : ops_(std::move(ops)), steps_(std::move(steps)), form_(std::move(form)) {}
+  ScoringExecutor(std::shared_ptr<Executor> ops, std::shared_ptr<Executor> steps, LogitReader reader)
+      : ops_(std::move(ops)), steps_(std::move(steps)), reader_(reader) {}
 
  protected:
   Result<InferResponse> execute(const InferRequest& request) override {
     TIDELINE_TRY(InferResponse response, ops_->run(request));
-    TIDELINE_TRY(const Floats scores, Floats::of(view(response.outputs.front())));
-    ClassLogits logits{form_.numbers.size(), {scores.values().begin(), scores.values().end()}};
-    if (form_.is_probability)
-      for (double& value : logits.values) value = std::log(std::max<double>(value, std::numeric_limits<float>::min()));
-    response.details = std::move(logits);
+    std::optional<ClassLogits> logits = reader_.read(response.outputs);
+    if (!logits) return Error{ErrorCode::kInvalidArgument, "the model's scores for this input are not rows of its classes"};
+    response.details = std::move(*logits);
     if (!steps_) return response;
     TIDELINE_TRY(InferResponse finished, steps_->run({.inputs = share_inputs(std::move(response.outputs))}));
     response.outputs = std::move(finished.outputs);
@@ -134,7 +128,7 @@ class ScoringExecutor final : public BlockingExecutor {
 
  private:
   const std::shared_ptr<Executor> ops_, steps_;
-  const ClassScores form_;
+  const LogitReader reader_;
 };
 
 }  // namespace
@@ -148,14 +142,14 @@ Result<std::shared_ptr<Executor>> open_local_for_budget(const LoadedModel& loade
                                                         const CancelToken& cancel) {
   Chain chain = loaded.chain;
   chain.output_steps = with_weak_boxes(chain.output_steps);
-  const std::optional<ClassScores> form = picks_best_class(loaded) ? class_scores_of(loaded) : std::nullopt;
-  if (!form) return open_blocks(loaded, chain, 0, chain.block_count(), engine, cancel);
+  const std::optional<LogitReader> reader = LogitReader::of_scores(loaded);
+  if (!reader) return open_blocks(loaded, chain, 0, chain.block_count(), engine, cancel);
   TIDELINE_TRY(std::shared_ptr<Executor> ops, open_blocks(loaded, chain, 0, chain.output_cut(), engine, cancel));
   std::shared_ptr<Executor> steps;
   if (!chain.output_steps.empty()) {
     TIDELINE_TRY(steps, open_blocks(loaded, chain, chain.output_cut(), chain.block_count(), engine, cancel));
   }
-  return std::shared_ptr<Executor>(std::make_shared<ScoringExecutor>(std::move(ops), std::move(steps), *form));
+  return std::shared_ptr<Executor>(std::make_shared<ScoringExecutor>(std::move(ops), std::move(steps), *reader));
 }
 
 }  // namespace tideline
