@@ -127,6 +127,15 @@ class AnySize(TwoNodes):
         self.assert_serves(service, feeds)
         self.assertIn("takes images on the cluster: split after Relu_b", service.output)
 
+    def test_images_and_tensors_are_profiled_once(self) -> None:
+        feeds = self.prepare(PLAIN)
+        write_json(self.folder / "net.yaml", {"input": {"size": [16, 16]}, "output": {"steps": ["sigmoid"]}})
+        service = self.serve(f"{MODEL} --profile-time 20ms")
+        self.assert_serves(service, feeds, route="")
+        self.assertEqual(service.output.count("; saved in"), 1, service.output)
+        kept = {"inherited" in file.name: json.loads(file.read_text()) for file in self.folder.glob("*.profiles/*-server-*")}
+        self.assertEqual(kept[True]["blocks"], kept[False]["blocks"][3:-1])
+
     def test_an_empty_request_gets_the_result_of_a_sample_folder(self) -> None:
         sample = self.prepare(TEXT)[0]
         service = self.serve(f"{MODEL} --cuts e")

@@ -19,11 +19,11 @@
 namespace tideline {
 namespace {
 
-// A goal on accuracy uses whichever codecs a profile has. One of other weights lacks their errors, so they are asked for.
+// A goal on accuracy uses whichever codecs a profile has. An inherited one lacks their errors, so they are asked for.
 bool would_inherit(const ProfileCache& cache) {
   if (const auto own = cache.find(""); own && !own->is_short) return is_inherited_profile(own->file);
   const auto inherited = cache.inherit("");
-  return inherited && inherited->has_other_weights;
+  return inherited && inherited->lacks_codec_errors;
 }
 
 FindProfiles node_profile_finder(const TaskCaller& caller, const TaskSpec& spec, std::function<void()>* refine,

@@ -188,14 +188,18 @@ std::optional<ProfileCache::Inherited> ProfileCache::inherit(const std::string& 
   for (const std::string& file : files_of(machine, Chains::kAll)) {
     if (file.starts_with(prefix_)) continue;
     Result<Profile> profile = read_profile_file(unsaved_profiles().readable(file));
-    if (!profile || profile->is_short || !has_same_structure(*profile, chain)) continue;
+    if (!profile || profile->is_short) continue;
+    std::optional<Profile> bare = without_steps(*profile, chain);
+    if (bare) *profile = std::move(*bare);
+    if (!has_same_structure(*profile, chain)) continue;
     // The structure covers the sizes of tensors, but not those of an image or a clip.
     if (!is_for_sample(chain.input_cut() == 0 ? file_of(machine_of(file), false) : own_name(file), *profile)) continue;
-    const bool has_other_weights = profile->model_sha256 != chain.model_sha256 || file.ends_with(kInheritedSuffix);
+    const bool has_other_weights = profile->model_sha256 != chain.model_sha256 || (!bare && file.ends_with(kInheritedSuffix));
     inherit_profile(loaded_, *profile);
     profile->model_name = chain.model_name;
-    if (is_of_model(*profile) && has_codecs(*profile, has_other_weights))
-      return Inherited{machine_of(file), std::move(*profile), has_other_weights};
+    const bool lacks_codec_errors = has_other_weights || bare.has_value();
+    if (is_of_model(*profile) && has_codecs(*profile, lacks_codec_errors))
+      return Inherited{machine_of(file), std::move(*profile), has_other_weights, lacks_codec_errors};
   }
   return std::nullopt;
 }
@@ -213,13 +217,13 @@ std::optional<ProfileCache::Entry> ProfileCache::derive(const std::string& machi
   }
   std::optional<Inherited> inherited = inherit(machine);
   if (!inherited) return std::nullopt;
-  inherited->profile.is_short = inherited->has_other_weights;
+  inherited->profile.is_short = inherited->lacks_codec_errors;
   Result<Entry> stored = store(inherited->machine, inherited->profile);
   return stored ? std::optional(std::move(*stored)) : std::nullopt;
 }
 
 Result<ProfileCache::Entry> ProfileCache::confirm(const Inherited& inherited) const {
-  if (!inherited.has_other_weights) return store(inherited.machine, inherited.profile);
+  if (!inherited.lacks_codec_errors) return store(inherited.machine, inherited.profile);
   return write(inherited.machine, {.file = inherited_file_of(inherited.machine)}, inherited.profile, false);
 }
 

@@ -2,7 +2,7 @@
 //
 //   CHAIN-NODE-MACHINE[.WIDTHxHEIGHT][.short|.inherited].profile.json
 //
-// The name has everything that the times depend on. An inherited profile has the times of other weights, and so does not know
+// The name has everything that the times depend on. An inherited profile has the times of another chain, and does not know
 // the errors of codecs. Not thread-safe; several processes may share the folder.
 // A profile that cannot be written there stays in this process's memory, under a path that reads like any file.
 #pragma once
@@ -32,11 +32,12 @@ class ProfileCache {
 
   // The profile for the model's sample, a full one if there is one. `machine`: eight hexadecimal digits; empty: any.
   std::optional<Entry> find(const std::string& machine) const;
-  // The newest full profile of another chain with the same structure, as this model's.
+  // The newest full profile of another chain with the same structure, or of this model with steps, as this model's.
   struct Inherited {
     std::string machine;
     Profile profile;
     bool has_other_weights = false;
+    bool lacks_codec_errors = false;
   };
   std::optional<Inherited> inherit(const std::string& machine) const;
   // Stores it as a full profile.

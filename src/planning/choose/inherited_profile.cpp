@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <span>
 
 #include "core/codec/codec.h"
 
@@ -43,6 +44,29 @@ void inherit_profile(const LoadedModel& loaded, Profile& profile) {
     for (const LoadedGate& gate : loaded.exit_gates) inherit(gate.chain, 1);
     for (const LoadedExit& exit : loaded.exits) inherit(exit.chain, exit.accuracy);
   }
+}
+
+std::optional<Profile> without_steps(Profile profile, const Chain& chain) {
+  if (profile.model_sha256 != chain.model_sha256 || profile.noise_cut > 0 || !profile.exits.empty() ||
+      std::ranges::any_of(chain.blocks, &Block::is_step))
+    return std::nullopt;
+  const auto ops = std::ranges::search(profile.blocks, chain.blocks, {}, &BlockProfile::name, &Block::name);
+  if (ops.empty() || ops.size() == profile.blocks.size()) return std::nullopt;
+  const auto first = static_cast<std::uint32_t>(ops.begin() - profile.blocks.begin());
+  const auto cuts = std::span(profile.cuts).subspan(first, chain.cuts.size());
+  if (!std::ranges::equal(cuts, chain.cuts, {}, &CutProfile::bytes, &Cut::bytes)) return std::nullopt;
+  cuts.front().start = cuts.front().end = cuts.back().start = cuts.back().end = Millis(0);
+  profile.blocks = std::vector(ops.begin(), ops.end());
+  profile.cuts = std::vector(cuts.begin(), cuts.end());
+  const Millis whole = segment_time(profile, 0, chain.block_count() - 1);
+  if (profile.whole > Millis(0)) profile.whole_wall *= whole / profile.whole;
+  profile.whole = whole;
+  profile.structure_sha256 = chain.structure_sha256;
+  profile.accuracy = 1;
+  profile.codecs.clear();
+  profile.sizes.clear();
+  profile.variants.clear();
+  return profile;
 }
 
 bool confirms_profile(const Profile& brief, const Profile& inherited) {
