@@ -84,7 +84,7 @@ class SegmentSession final : public Session {
   }
 
   // Decides which of the package's tensors goes where; kCorrupt when they do not fit together.
-  Status connect(const SegmentParts& parts, std::unique_ptr<Session> graph) {
+  Status connect(const SegmentParts& parts, std::shared_ptr<Session> graph) {
     inputs_ = parts.inputs;
     outputs_ = parts.outputs;
     steps_ = parts.steps;
@@ -232,7 +232,7 @@ class SegmentSession final : public Session {
   std::vector<OutputStep> output_steps_;
   std::vector<StepSource> step_sources_;    // in the order in which the first output step reads them
   std::vector<std::size_t> bypassing_;      // outputs of the graph that follow those of the output steps
-  std::unique_ptr<Session> graph_;          // null: only steps
+  std::shared_ptr<Session> graph_;          // null: only steps
   std::vector<std::size_t> graph_inputs_;   // for each input of the graph: which of ours, or kFromSteps
   std::vector<std::size_t> graph_outputs_;  // for each of our outputs: which of the graph's
   bool in_order_ = true;
@@ -249,7 +249,7 @@ Result<std::unique_ptr<Session>> load_segment(std::string_view package, const Se
   return connect_segment(parts, std::move(graph));
 }
 
-Result<std::unique_ptr<Session>> connect_segment(const SegmentParts& parts, std::unique_ptr<Session> graph) {
+Result<std::unique_ptr<Session>> connect_segment(const SegmentParts& parts, std::shared_ptr<Session> graph) {
   auto session = std::make_unique<SegmentSession>();
   TIDELINE_CHECK_OK(session->connect(parts, std::move(graph)));
   return std::unique_ptr<Session>(std::move(session));

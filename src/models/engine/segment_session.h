@@ -14,6 +14,6 @@ namespace tideline {
 Result<std::unique_ptr<Session>> load_segment(std::string_view package, const SessionOptions& options, Engine& engine);
 
 // The same with the ONNX model already loaded; null if there is none.
-Result<std::unique_ptr<Session>> connect_segment(const SegmentParts& parts, std::unique_ptr<Session> graph);
+Result<std::unique_ptr<Session>> connect_segment(const SegmentParts& parts, std::shared_ptr<Session> graph);
 
 }  // namespace tideline

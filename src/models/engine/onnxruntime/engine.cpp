@@ -3,6 +3,7 @@
 #include "models/engine/lookup/rewrite.h"
 #include "models/engine/onnxruntime/environment.h"
 #include "models/engine/onnxruntime/graph_session.h"
+#include "models/engine/onnxruntime/loaded_graphs.h"
 #include "models/engine/onnxruntime/mapped_weights.h"
 #include "models/engine/onnxruntime/provider_engine.h"
 #include "models/engine/segment_session.h"
@@ -36,9 +37,18 @@ class OnnxRuntimeEngine final : public Engine {
     // The rewrites read the weights.
     if (onnx.empty() || binary::may_have_binary_layers(onnx) || lookup::may_have_lookup_layers(onnx))
       return Engine::load_file(path, options);
-    TIDELINE_TRY(std::unique_ptr<Session> graph,
-                 GraphSession::load(environment_, onnx, options, place.parent_path().string(), file.size()));
-    if (offset == 0) return graph;
+    const auto load_graph = [&]() -> Result<std::unique_ptr<Session>> {
+      TIDELINE_TRY(std::unique_ptr<Session> graph,
+                   GraphSession::load(environment_, onnx, options, place.parent_path().string(), file.size()));
+      return graph;
+    };
+    if (offset == 0) return load_graph();
+    std::shared_ptr<Session> graph;
+    if (options.optimize && !options.kernel_profile) {
+      TIDELINE_TRY(graph, graphs_.open(file.slice(offset, file.size()), options.threads, load_graph));
+    } else {
+      TIDELINE_TRY(graph, load_graph());
+    }
     TIDELINE_TRY(std::string head, file.slice(0, offset).read());
     const std::string package = with_onnx_part(std::move(head), onnx);
     TIDELINE_TRY(const SegmentParts parts, parse_segment(package));
@@ -54,6 +64,7 @@ class OnnxRuntimeEngine final : public Engine {
 
  private:
   std::shared_ptr<Environment> environment_;
+  LoadedGraphs graphs_;
 };
 
 }  // namespace
