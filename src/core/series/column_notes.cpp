@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.h"
+#include "core/series/time_zones.h"
 
 namespace tideline::series {
 namespace {
@@ -38,7 +39,8 @@ bool ColumnNotes::add(const Reading& reading) {
   if (reading.written) note(times_, reading.written->name);
   // Most rows have the columns of the first.
   if (reading.unused && !has_more_ && !std::ranges::equal(*reading.unused, unused_, {}, &UnusedCell::name))
-    for (const UnusedCell& cell : *reading.unused) note(unused_, cell.name);
+    for (const UnusedCell& cell : *reading.unused)
+      if (cell.name != kTitleZone) note(unused_, cell.name);
   return has_changed;
 }
 

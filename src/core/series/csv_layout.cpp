@@ -350,17 +350,12 @@ Result<CsvLayout> find_layout_with_units(Rows rows, const ReadingFormat& format)
   return with_units && with_units->has_header ? with_units : plain;
 }
 
-// As a cell, or as in "Time zone: UTC".
 std::string zone_in_titles(Rows titles, const CsvLayout& layout) {
   Cells cells;
   for (const std::string_view row : titles) {
     (void)split_cells(row, layout.delimiter, cells);
     if (cells == layout.columns) continue;
-    for (const std::string_view cell : cells) {
-      const std::size_t colon = cell.rfind(": ");
-      if (const auto zone = zone_in_cell(cell.substr(colon == cell.npos ? 0 : colon + 2)); !zone.empty())
-        return std::string(zone);
-    }
+    if (std::string zone = zone_in_text(row); !zone.empty()) return zone;
   }
   return {};
 }

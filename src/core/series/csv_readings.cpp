@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/series/cell_units.h"
 #include "core/series/time_cells.h"
+#include "core/series/time_zones.h"
 
 namespace tideline::series {
 namespace {
@@ -94,7 +95,7 @@ void CsvReadings::read_unused(Reading& reading) {
   for (std::size_t column = 0; column < layout_.columns.size(); ++column)
     if (!layout_.columns[column].empty() && layout_.is_unused(column))
       reading.unused->push_back({layout_.columns[column], std::string(cell(column))});
-  if (!first_layout_.title_zone.empty()) reading.unused->push_back({"the title's zone", first_layout_.title_zone});
+  if (!first_layout_.title_zone.empty()) reading.unused->push_back({std::string(kTitleZone), first_layout_.title_zone});
 }
 
 Result<bool> CsvReadings::read(std::string_view row, std::size_t line, Reading& reading) {

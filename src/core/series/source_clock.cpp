@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <ctime>
+#include <map>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -28,6 +29,8 @@ constexpr double kPromptMs = 15 * 60'000;
 constexpr double kSetBackMsMin = 10 * 60'000;
 // Of the steps of a sensor that reports at even intervals.
 constexpr double kJitterMs = 60'000;
+// All zones differ by multiples of it.
+constexpr double kZoneStepMs = 15 * 60'000;
 // A text with the newest reading first is parsed once for each part of this size.
 constexpr std::size_t kReversedBytesMax = 128 << 20;
 
@@ -72,8 +75,10 @@ struct SensorClock {
   std::optional<double> ms;  // of the latest cell, and the step to it
   double step_ms = 0;
   bool is_prompt = true;
+  bool repeats_times = false;
 
   ReadingTime advance(double to_ms, bool is_date) {
+    repeats_times = repeats_times || ms == to_ms;
     if (ms && to_ms > *ms) step_ms = to_ms - *ms;
     ms = to_ms;
     return {to_ms, is_date};
@@ -97,6 +102,8 @@ struct SensorClock {
     const auto is_even = [&](double to_ms) { return step_ms > 0 && std::abs(to_ms - *ms - step_ms) <= kJitterMs; };
     if (is_even(moments.second_ms) || back_ms >= kSetBackMsMin || (back_ms >= 0 && back_ms + step_ms >= shift_ms / 2))
       return RepeatedHour::kSecond;
+    // Rows that were sorted by local time alternate between the passes.
+    if (back_ms == 0 && !repeats_times) return RepeatedHour::kUnknown;
     return is_even(moments.first_ms) || -back_ms <= shift_ms ? RepeatedHour::kFirst : RepeatedHour::kUnknown;
   }
 };
@@ -109,6 +116,9 @@ struct SourceClock::State {
   // The numbers of a source decide together whether they are dates, since a counter spells one now and then.
   std::size_t numbers = 0;
   std::array<std::size_t, kDigitForms> spelt_dates = {};
+  std::string remarked_zone = {};  // in a row of the present text that is no reading, such as a footer
+  // When a local time first differed from another time of its reading by so many steps of zones.
+  std::map<double, double> shifted_at = {};
 
   SensorClock& sensor_of(const ReadingArrival& arrival, std::string_view sensor) {
     const std::hash<std::string_view> hash;
@@ -136,9 +146,38 @@ struct SourceClock::State {
     return form ? parse_time_cell(date_of_digits(time.text, *form).value_or(""), format.dates) : std::nullopt;
   }
 
-  Status check_other_zones(const TimeCell& cell, const Reading& reading, double utc_ms) {
-    if (cell.kind != TimeCell::Kind::kLocal || !cell.zone.empty() || !reading.written->zone.empty() || !reading.unused) return {};
-    for (const UnusedCell& other : *reading.unused) TIDELINE_CHECK_OK(zones.check_local(other.text, utc_ms));
+  // Of a time that states its zone, or counts from 1970.
+  std::optional<double> moment_of(const WrittenTime& time) {
+    if (time.number) return unix_ms_of(time.text);
+    const std::optional<TimeCell> cell = cell_of(time);
+    if (!cell || cell->kind == TimeCell::Kind::kTimeOfDay || !cell->has_time_of_day) return std::nullopt;
+    if (cell->kind == TimeCell::Kind::kLocal && cell->zone.empty() && time.zone.empty()) return std::nullopt;
+    const Result<double> ms = sensor_of({}, {}).orders.choose(*cell, {});
+    const auto moments = ms ? zones.moments_of(*cell, *ms, time.zone) : ms.error();
+    return moments && *moments ? std::optional((*moments)->first_ms) : std::nullopt;
+  }
+
+  // Local time is only an assumption, so all that is not read must allow it.
+  Status check_local_time(const TimeCell& cell, const Reading& reading, double utc_ms) {
+    if (cell.kind != TimeCell::Kind::kLocal || !cell.zone.empty() || !reading.written->zone.empty() || !format.time_zone.empty())
+      return {};
+    TIDELINE_CHECK_OK(zones.check_local(kTitleZone, remarked_zone, utc_ms));
+    if (reading.unused)
+      for (const UnusedCell& other : *reading.unused) TIDELINE_CHECK_OK(zones.check_local(other.name, other.text, utc_ms));
+    for (const WrittenTime& other : reading.possible_times) {
+      const std::optional<double> other_ms = other.name == reading.written->name ? std::nullopt : moment_of(other);
+      const double quarters = std::round((other_ms.value_or(utc_ms) - utc_ms) / kZoneStepMs);
+      if (quarters == 0 || std::abs(quarters) * kZoneStepMs > kDayMs ||
+          std::abs(other_ms.value_or(0) - utc_ms - quarters * kZoneStepMs) >= kJitterMs)
+        continue;
+      // A fixed time, such as that of a start, is so far away only once.
+      const auto [first, is_new] = shifted_at.try_emplace(quarters, utc_ms);
+      if (std::abs(utc_ms - first->second) >= 2 * kJitterMs)
+        return Error{ErrorCode::kInvalidArgument,
+                     fmt::format("the times seem to be in another zone than this machine's, because '{0}' differs from them by "
+                                 "{1:g} h: set `time: {0}`, or `time_zone` to a name such as Europe/Prague or local",
+                                 printable(other.name), std::abs(quarters) * kZoneStepMs / kHourMs)};
+    }
     return {};
   }
 
@@ -148,7 +187,7 @@ struct SourceClock::State {
     const Result<double> ms = orders.choose(cell, {});
     if (!ms) return false;
     const auto moments = zones.moments_of(cell, *ms, reading.written->zone);
-    return moments && *moments && !(*moments)->is_repeated() && check_other_zones(cell, reading, (*moments)->first_ms);
+    return moments && *moments && !(*moments)->is_repeated() && check_local_time(cell, reading, (*moments)->first_ms);
   }
 
   // `survey`: of the reading's text, or null.
@@ -198,7 +237,8 @@ struct SourceClock::State {
     TIDELINE_TRY(const double ms, orders.choose(cell, text));
     TIDELINE_TRY(const std::optional<Moments> moments, zones.moments_of(cell, ms, reading.written->zone));
     if (!moments) return reject(survey != nullptr, fmt::format("'{}' {}", printable(text), why_no_moment(cell)));
-    if (!moments->is_repeated()) TIDELINE_CHECK_OK(check_other_zones(cell, reading, moments->first_ms));
+    const bool is_confirmed = arrival.wall_ms && std::abs(moments->first_ms - *arrival.wall_ms) < kZoneStepMs / 2;
+    if (!moments->is_repeated() && !is_confirmed) TIDELINE_CHECK_OK(check_local_time(cell, reading, moments->first_ms));
     RepeatedHour pass = RepeatedHour::kFirst;
     if (moments->is_repeated()) pass = sensor.pass_of(*moments, survey == nullptr ? arrival.wall_ms : std::nullopt);
     if (pass == RepeatedHour::kUnknown) pass = format.repeated_hour;
@@ -233,11 +273,14 @@ Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const R
   State& state = *state_;
   if (state.sensors.size() > 2 * kClockSensorsMax) state.sensors.clear();
   TimeSurvey survey(state.format, arrival, state.sensor_of(arrival, {}).orders);
+  state.remarked_zone.clear();
   bool is_clear = true, has_choice = false;
   const TakeReading add_to_survey = [&](const Reading& reading) {
     const std::optional<TimeCell> cell = reading.written ? state.cell_of(*reading.written) : std::nullopt;
     if (reading.written) survey.add(reading, cell);
-    is_clear = is_clear && (!cell || state.is_clear(*cell, reading, survey.orders()));
+    if (reading.written && !cell && !reading.written->number && state.remarked_zone.empty())
+      state.remarked_zone = zone_in_text(reading.written->text);
+    is_clear = is_clear && state.remarked_zone.empty() && (!cell || state.is_clear(*cell, reading, survey.orders()));
     return true;
   };
   Reading current;

@@ -301,6 +301,9 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
                                     {"Time (Etc/GMT+5)", 6},
                                     {"Time (Z)", 1},
                                     {"Time +02:00", -1},
+                                    {"Time +0200", -1},
+                                    {"Time (ISO 8601)", 0},
+                                    {"Zeit (TT.MM.JJJJ hh:mm)", 0},
                                     {"TimeCET", 0},
                                     {"Time (Start)", 0},
                                     {"Time (Local Time)", 0},
@@ -316,10 +319,27 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
             (Seconds{kWinter, kWinter + 60}));
   EXPECT_EQ(times_of_file({"2024-02-02,00:00-12:00", "2024-02-02,12:00-00:00"}, {}, "date,time").seconds,
             (Seconds{kWinter, kWinter + 43'200}));
-  for (const char* name :
-       {"Time (GMT/BST)", "Time (UTC+9.5)", "UTC at end", "Time (EST)", "time_pst", "Time [ET]", "Time (Europe/Prag)",
-        "Time (Eastern)", "Time (UTC+25)", "Time (Zulu)", "Time (Central Time)", "Time (Berlin)", "Time (Alaska Standard Time)",
-        "Time ET", "Time (UTC+01:00) Berlin", "timestampEST", "time_europe_prague"}) {
+  for (const char* name : {"Time (GMT/BST)",
+                           "Time (UTC+9.5)",
+                           "UTC at end",
+                           "Time (EST)",
+                           "time_pst",
+                           "Time [ET]",
+                           "Time (Europe/Prag)",
+                           "Time (Eastern)",
+                           "Time (UTC+25)",
+                           "Time (Zulu)",
+                           "Time (Central Time)",
+                           "Time (Berlin)",
+                           "Time (Alaska Standard Time)",
+                           "Time ET",
+                           "Time (UTC+01:00) Berlin",
+                           "timestampEST",
+                           "time_europe_prague",
+                           "Time (CEST)",
+                           "Heure (heure de Paris)",
+                           "Fecha (TU)",
+                           "Time (\u041c\u0421\u041a)"}) {
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, name).problem, testing::HasSubstr("set `time_zone`")) << name;
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {.time_zone = "local"}, name).seconds, Seconds{kWinter}) << name;
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {.time = "{1}"}, name).problem, testing::HasSubstr("unclear")) << name;
@@ -338,17 +358,49 @@ TEST_F(SourceTimes, AZoneElsewhereInTheDataMustBeTheMachines) {
       EXPECT_THAT(read(zone, is_title, {.time = "{time}"}).problem, testing::HasSubstr("set `time_zone`")) << zone;
       EXPECT_EQ(read(zone, is_title, {.time_zone = "UTC"}).seconds, Seconds{kWinter + 3600}) << zone;
     }
-    for (const char* other : {"+01:00", "CET", "Europe/Berlin", "WET", "In/Out", "Local", "Europe/Hall"})
-      EXPECT_EQ(read(other, is_title, {}).seconds, Seconds{kWinter}) << other;
+    for (const char* own : {"+01:00", "CET", "Europe/Berlin", "Local"})
+      EXPECT_EQ(read(own, is_title, {}).seconds, Seconds{kWinter}) << own;
   }
+  for (const char* other : {"WET", "In/Out"}) EXPECT_EQ(read(other, false, {}).seconds, Seconds{kWinter}) << other;
+  for (const std::string title :
+       {"# All times are in UTC", "Logger 7 (UTC)", "# timezone=America/Chicago", "Zeitzone: MEZ", "Time zone: CEST",
+        "Times shown in Eastern Time", "Time Zone: -5", "UTC offset (h): 0", "Time zone: (GMT-08:00) Pacific"})
+    EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, title + "\ntime").problem, testing::HasSubstr("set `time_zone`"))
+        << title;
+  for (const std::string title : {"Central heating", "Alarm delay: +00:30", "Exported 2024-07-01 10:00 UTC", "UTC offset (h): 1"})
+    EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {}, title + "\ntime").seconds, Seconds{kWinter}) << title;
+  EXPECT_THAT(times_of_file({"2024-02-02 00:00", "2024-02-02 00:01", "All times are UTC"}).problem, testing::HasSubstr("'UTC'"));
+  EXPECT_THAT(times_of_file({"2024-02-02 00:00,120"}, {.fields = {"x"}}, "time,tz_offset_min").problem,
+              testing::HasSubstr("'120'"));
+  EXPECT_EQ(times_of_file({"2024-02-02 00:00,3600"}, {.fields = {"x"}}, "time,gmtoffset").seconds, Seconds{kWinter});
   EXPECT_EQ(times_of_file({"2024-02-01T23:00Z,EST"}, {}, "time,tz").seconds, Seconds{kWinter});
   EXPECT_EQ(times_of_file({"1706828400"}, {}, "time_stamp").seconds, Seconds{kWinter});
 }
 
-TEST_F(SourceTimes, APatternMayEndWithAZone) {
+TEST_F(SourceTimes, AnotherTimeOfTheRowMayDisproveLocalTime) {
+  const auto read = [&](const std::string& first, const std::string& second, const std::string& name) {
+    return times_of_file({"2024-02-02 00:00," + first, "2024-02-02 00:15," + second}, {.fields = {"x"}}, "time," + name);
+  };
+  const Seconds local{kWinter, kWinter + 900};
+  EXPECT_THAT(read("2024-02-02T05:00Z", "2024-02-02T05:15Z", "stamp").problem, testing::HasSubstr("by 6 h: set `time: stamp`"));
+  EXPECT_THAT(read("2024-02-02 00:00", "2024-02-02 00:15", "UTC Time").problem, testing::HasSubstr("by 1 h"));
+  EXPECT_THAT(read("1706832000", "1706832900", "epoch").problem, testing::HasSubstr("by 1 h"));
+  EXPECT_EQ(read("2024-02-01T23:00Z", "2024-02-01T23:15Z", "stamp").seconds, local);
+  EXPECT_EQ(read("2024-02-01T20:00Z", "2024-02-01T20:00Z", "started").seconds, local);
+}
+
+TEST_F(SourceTimes, RowsSortedByLocalTimeDoNotShowTheRepeatedHour) {
+  const Texts sorted{"27.10.2024 01:45", "27.10.2024 02:00", "27.10.2024 02:00", "27.10.2024 02:15", "27.10.2024 02:15"};
+  EXPECT_THAT(times_of_file(sorted).problem, testing::HasSubstr("occurs twice"));
+}
+
+TEST_F(SourceTimes, APatternMayHaveAZone) {
   for (const auto& [cell, pattern] : {std::pair{"2024-02-01T23:00:00Z", "%Y-%m-%dT%H:%M:%SZ"},
                                       {"01.02.2024 23h00 UTC", "%d.%m.%Y %Hh%M UTC"},
                                       {"20240202 010000+02:00", "%Y%m%d %H%M%S+02:00"},
+                                      {"UTC 01.02.2024 23:00", "UTC %d.%m.%Y %H:%M"},
+                                      {"2024-02-02 01:00 (UTC+02:00)", "%F %R (UTC+02:00)"},
+                                      {"2024-02-02 (Fri) 00:00", "%F (%a) %R"},
                                       {"20240202 00h00m", "%Y%m%d %Hh%Mm"}}) {
     EXPECT_TRUE(is_time_format(pattern)) << pattern;
     EXPECT_EQ(times_of_file({cell}, {.time_format = pattern}).seconds, Seconds{kWinter}) << pattern;

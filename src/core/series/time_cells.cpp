@@ -14,6 +14,7 @@
 
 #include "core/base/characters.h"
 #include "core/base/text.h"
+#include "core/series/time_zones.h"
 
 namespace tideline::series {
 namespace {
@@ -195,9 +196,20 @@ std::optional<TimeCell> parse_usual(std::string_view cell, DateOrder stated) {
   return orders_of(date.ms).any() ? std::optional(date) : std::nullopt;
 }
 
+std::string zone_in_pattern(const std::string& pattern) {
+  thread_local std::pair<std::string, std::string> latest;
+  if (latest.first == pattern) return latest.second;
+  std::string fixed = pattern;
+  for (std::size_t at = 0; (at = fixed.find('%', at)) != std::string::npos;)
+    fixed.replace(at, fixed.find_first_not_of(".:/-", at + 2) - at, " ");
+  latest = {pattern, zone_in_name(fixed)};
+  return latest.second;
+}
+
 std::optional<TimeCell> parse_by_pattern(std::string_view cell, std::string pattern) {
   const auto has = [&](std::string_view part) { return pattern.find(part) != std::string::npos; };
-  // Fixed text at the end, as in "%H:%M:%SZ", may be a zone.
+  // Fixed text may be a zone, as in "%H:%M:%SZ" or "UTC %F".
+  const std::string named = zone_in_pattern(pattern);
   const std::string ending(trim_blanks(std::string_view(pattern).substr(std::min(pattern.rfind('%') + 2, pattern.size()))));
   // As Python writes fractions. An offset may have a colon, and a year may have digits behind it.
   for (const auto& [written, read] : {std::pair{"%f", "%E*f"}, {"%z", "%Ez"}, {"%Y", "%E4Y"}})
@@ -210,7 +222,10 @@ std::optional<TimeCell> parse_by_pattern(std::string_view cell, std::string patt
                         : has_any({"%Ez", "%s"})                   ? kUtc
                                                                    : kLocal,
                 .has_time_of_day = has_any({"%H", "%I", "%T", "%R", "%s"})};
-  if (time.kind == kLocal && !read_zone(ending, time)) time.zone.clear();
+  if (time.kind == kLocal && (ending.empty() || !read_zone(ending, time))) {
+    time.zone.clear();
+    (void)read_zone(named, time);
+  }
   time.ms.fill(*ms - 60'000.0 * time.zone_minutes);
   return time;
 }

@@ -4,13 +4,16 @@
 #include <array>
 #include <cmath>
 #include <cstdlib>
+#include <cstring>
 #include <ctime>
 #include <filesystem>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include "core/base/characters.h"
 #include "core/base/text.h"
+#include "core/series/cells.h"
 
 namespace tideline::series {
 namespace {
@@ -22,6 +25,13 @@ constexpr std::string_view kZoneWords =
     " mst nzdt nzst pdt pht pst sast sgt wet wib wita ept cpt mpt ppt central eastern mountain pacific universal zulu ";
 // Only in capitals.
 constexpr std::string_view kShortZoneWords = " CT ET MT PT ";
+// In brackets behind a time's name. Any other word there may be a zone, in any language.
+constexpr std::string_view kPlainBracketWords =
+    " am pm iso rfc format local locale lokal lokalzeit ortszeit begin start end device logger pc system hour hours millis micros"
+    " sec seconds us ";
+constexpr std::string_view kPatternLetters = "adfhjmnsty";
+// Without separators.
+constexpr auto kZoneLabels = std::to_array<std::string_view>({"timezone", "zeitzone", "utcoffset", "gmtoffset", "tzoffset"});
 constexpr std::string_view kZoneAreas = " africa america antarctica asia atlantic australia europe ";
 constexpr std::string_view kOtherZoneAreas = " brazil canada etc indian pacific us ";
 
@@ -63,13 +73,26 @@ std::optional<Moments> moments_in(const std::optional<cctz::time_zone>& zone, do
   return Moments{first_ms, fits(after) && !is_day ? ms - after : first_ms};
 }
 
-// "Berlin" or "New York", by the database, and names such as "Alaska Standard Time".
-bool is_zone_description(std::string text) {
-  const std::string lower = lower_case(text);
-  if (lower.ends_with(" standard time") || lower.ends_with(" daylight time")) return !lower.starts_with("local");
-  std::ranges::replace(text, ' ', '_');
-  return std::ranges::any_of(std::array{"Africa/", "America/", "Asia/", "Australia/", "Europe/", "Pacific/"},
-                             [&](const char* area) { return load_zone(area + text).has_value(); });
+std::vector<std::string> words_in(const std::string& text, const char* separators) {
+  std::vector<std::string> words;
+  for (std::size_t at = 0, end = 0; (at = text.find_first_not_of(separators, end)) != std::string::npos;) {
+    end = std::min(text.find_first_of(separators, at), text.size());
+    words.push_back(text.substr(at, end - at));
+  }
+  return words;
+}
+
+bool is_plain_bracket(const std::string& text) {
+  if (is_zone_name(text) && !text.contains('/')) return false;
+  return std::ranges::all_of(words_in(lower_case(text), " 0123456789+-_.,:/'"), [](const auto& word) {
+    return word.find_first_not_of(kPatternLetters) == std::string::npos || is_among(word, kPlainBracketWords) || word == "time";
+  });
+}
+
+bool has_zone_label(std::string_view text) {
+  std::string joined = lower_case(text);
+  std::erase_if(joined, [](char each) { return each == ' ' || each == '_' || each == '-'; });
+  return joined == "tz" || std::ranges::any_of(kZoneLabels, [&](std::string_view label) { return joined.contains(label); });
 }
 
 // "TimeCET" as "Time CET".
@@ -81,41 +104,7 @@ std::string with_separate_capitals(std::string text) {
   return text;
 }
 
-}  // namespace
-
-bool is_time_zone(const std::string& text) { return text == "local" || load_zone(text); }
-
-std::string zone_in_name(std::string_view name) {
-  std::string text = with_separate_capitals(std::string(name.substr(0, kTimeBytesMax)));
-  if (const std::size_t minus = text.find("\u2212"); minus != std::string::npos) text.replace(minus, 3, "-");
-  const std::string lower = lower_case(text);
-  for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
-    end = std::min(lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz", at), text.size());
-    std::string word = lower.substr(at, end - at), rest = text.substr(at, text.find_first_of(")]>", at) - at);
-    const bool is_bracketed = at > 0 && (text[at - 1] == '(' || text[at - 1] == '[');
-    if ((text[end] == '/' && is_among(word, kOtherZoneAreas)) ||
-        ((text[end] == '/' || text[end] == '_') && is_among(word, kZoneAreas)))
-      return rest.substr(0, rest.find(' '));
-    if (at > 0 && word.size() <= 1 && (is_bracketed || rest.find(':') != std::string::npos) && offset_minutes(rest)) return rest;
-    if (is_bracketed && ((rest.size() == word.size() && is_zone_name(rest)) || is_zone_description(rest))) return rest;
-    if (at > 0 && rest.size() == word.size() && is_among(rest, kShortZoneWords)) return rest;
-    // In front of other words, "Ist" and "est" mean something else.
-    if (is_among(word, kZoneWords) && (at > 0 || word.size() > 4 || is_zone_name(text.substr(0, end)))) return word;
-    const std::size_t found = std::min(word.find("utc"), word.find("gmt"));
-    if (found == std::string::npos || word.starts_with("outc")) continue;
-    // No word ends in "utc", but abbreviations such as "mgmt" end in "gmt".
-    const std::string before = word.substr(0, found);
-    if (word[found] == 'g' && found > 0 && !before.ends_with("time") && !before.ends_with("date") && !before.ends_with("stamp"))
-      continue;
-    // Any other word may change its meaning, as in "GMT/BST".
-    const std::size_t from = at + found, to = std::min(lower.find_first_not_of("0123456789+-: ", from + 3), text.size());
-    std::string behind = lower.substr(to);
-    std::erase_if(behind, [](char each) { return std::string_view(" _)]>").find(each) != std::string_view::npos; });
-    return std::string(trim_blanks(behind.empty() || is_time_name(behind) ? text.substr(from, to - from) : text));
-  }
-  return {};
-}
-
+// The zone that a cell consists of, such as "UTC", "+02:00", "EDT" or "Europe/Berlin (+02:00)"; empty for any other.
 std::string_view zone_in_cell(std::string_view cell) {
   const std::string_view zone = cell.substr(0, cell.find(" ("));
   if (zone.size() < 3 || zone.size() > kTimeBytesMax) return {};
@@ -131,6 +120,58 @@ std::string_view zone_in_cell(std::string_view cell) {
              : "";
 }
 
+}  // namespace
+
+bool is_time_zone(const std::string& text) { return text == "local" || load_zone(text); }
+
+std::string zone_in_name(std::string_view name) {
+  std::string text = with_separate_capitals(std::string(name.substr(0, kTimeBytesMax)));
+  if (const std::size_t minus = text.find("\u2212"); minus != std::string::npos) text.replace(minus, 3, "-");
+  const std::string lower = lower_case(text);
+  std::string unclear;
+  for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
+    end = std::min(lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz", at), text.size());
+    std::string word = lower.substr(at, end - at), rest = text.substr(at, text.find_first_of(")]>", at) - at);
+    const bool is_bracketed = at > 0 && (text[at - 1] == '(' || text[at - 1] == '[');
+    if ((text[end] == '/' && is_among(word, kOtherZoneAreas)) ||
+        ((text[end] == '/' || text[end] == '_') && is_among(word, kZoneAreas)))
+      return rest.substr(0, rest.find(' '));
+    if (at > 0 && word.size() <= 1 && (is_bracketed || rest.size() >= std::strlen("+0100")) && offset_minutes(rest)) return rest;
+    if (is_bracketed && unclear.empty() && !is_plain_bracket(rest)) unclear = rest;
+    if (at > 0 && rest.size() == word.size() && is_among(rest, kShortZoneWords)) return rest;
+    // In front of other words, "Ist" and "est" mean something else.
+    if (is_among(word, kZoneWords) && (at > 0 || word.size() > 4 || is_zone_name(text.substr(0, end)))) return word;
+    const std::size_t found = std::min(word.find("utc"), word.find("gmt"));
+    if (found == std::string::npos || word.starts_with("outc")) continue;
+    // No word ends in "utc", but abbreviations such as "mgmt" end in "gmt".
+    const std::string before = word.substr(0, found);
+    if (word[found] == 'g' && found > 0 && !before.ends_with("time") && !before.ends_with("date") && !before.ends_with("stamp"))
+      continue;
+    // Any other word may change its meaning, as in "GMT/BST".
+    const std::size_t from = at + found, to = std::min(lower.find_first_not_of("0123456789+-: ", from + 3), text.size());
+    std::string behind = lower.substr(to);
+    std::erase_if(behind, [](char each) { return std::string_view(" _)]>").find(each) != std::string_view::npos; });
+    return std::string(trim_blanks(behind.empty() || is_time_name(behind) ? text.substr(from, to - from) : text));
+  }
+  return unclear;
+}
+
+std::string zone_in_text(std::string_view text) {
+  const std::vector<std::string> words = words_in(std::string(text), " \t,;=()[]\"");
+  const bool is_labelled = has_zone_label(text);
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    const std::string word = words[i].substr(0, words[i].find_last_not_of(".:") + 1);
+    const std::string before = i > 0 ? lower_case(words[i - 1]) : "", next = i + 1 < words.size() ? lower_case(words[i + 1]) : "";
+    // The zone of a date, such as that of the export.
+    if ((before.contains(':') && before.front() <= '9') || before == "am" || before == "pm" || next.starts_with("offset"))
+      continue;
+    if (!zone_in_cell(word).empty() && (is_labelled || word.front() > '9')) return word;
+    if (next.starts_with("time") && is_among(lower_case(word), " standard daylight eastern central mountain pacific "))
+      return word + " " + next;
+  }
+  return is_labelled && !words.empty() ? words.back() : "";
+}
+
 const char* why_no_moment(const TimeCell& cell) {
   if (cell.kind == TimeCell::Kind::kUtc) return "has an impossible offset: if it is an interval, put spaces around the dash";
   if (!cell.zone.empty())
@@ -144,16 +185,24 @@ const std::optional<cctz::time_zone>& TimeZones::find(const std::string& name) {
   return found_[name] = load_zone(name);
 }
 
-Status TimeZones::check_local(std::string_view cell, double utc_ms) {
-  const std::string name(stated_.empty() ? zone_in_cell(cell) : "");
-  if (name.empty() || name == ::tzname[0] || name == ::tzname[1]) return {};
-  const bool is_abbreviation = name.find('/') == std::string::npos && !offset_minutes(name);
-  if (!is_abbreviation && (!find(name) || offset_at(find(name), utc_ms).first == offset_at(std::nullopt, utc_ms).first))
+Status TimeZones::check_local(std::string_view name, std::string_view cell, double utc_ms) {
+  if (!stated_.empty()) return {};
+  std::string zone(zone_in_cell(cell));
+  if (zone.empty() && has_zone_label(name)) zone = trim_blanks(cell.substr(0, kTimeBytesMax));
+  if (zone.empty()) return {};
+  const auto [offset_ms, abbreviation] = offset_at(std::nullopt, utc_ms);
+  const Result<CellValue> value = NumberReader(0, '.').read(zone);
+  const auto is_local_offset = [&](double unit_ms) { return value && value->number * unit_ms == offset_ms; };
+  const bool is_exact = zone.contains('/') || offset_minutes(zone);
+  if (lower_case(zone) == "local" || zone == abbreviation ||
+      std::ranges::any_of(std::array{kHourMs, 6e4, 1e3}, is_local_offset) ||
+      (is_exact && find(zone) && offset_at(find(zone), utc_ms).first == offset_ms))
     return {};
-  return Error{ErrorCode::kInvalidArgument,
-               fmt::format("the zone of the times is unclear, because the data mention '{}', which is not this machine's: set "
-                           "`time_zone` to a name such as Europe/Prague, an offset such as +01:00, or local",
-                           printable(name))};
+  return Error{
+      ErrorCode::kInvalidArgument,
+      fmt::format("the zone of the times is unclear, because the data mention '{}', which may not be this machine's: set "
+                  "`time_zone` to a name such as Europe/Prague, an offset such as +01:00, or local",
+                  printable(zone))};
 }
 
 Result<std::optional<Moments>> TimeZones::moments_of(const TimeCell& cell, double ms, const std::string& of_name) {
@@ -167,8 +216,10 @@ Result<std::optional<Moments>> TimeZones::moments_of(const TimeCell& cell, doubl
   }
   if (!stated_.empty() || of_name.empty() || (zone && (is_full_name(of_name) || offset_minutes(of_name))))
     return moments_in(zone, ms, !cell.has_time_of_day, "");
-  if (lower_case(of_name) == lower_case(::tzname[0]) || lower_case(of_name) == lower_case(::tzname[1]))
-    return moments_in(std::nullopt, ms, !cell.has_time_of_day, "");
+  // Only in its own season: "CET" over times in summer may or may not include summer time.
+  if (const auto local = moments_in(std::nullopt, ms, !cell.has_time_of_day, "");
+      local && lower_case(of_name) == lower_case(offset_at(std::nullopt, local->second_ms).second))
+    return local;
   return Error{ErrorCode::kInvalidArgument,
                fmt::format("the zone '{}' in the time's name is unclear: set `time_zone` to a name such as Europe/Prague, an "
                            "offset such as +01:00, or local",

@@ -18,10 +18,13 @@ inline bool is_among(const std::string& word, std::string_view words) { return w
 
 // Whether `time_zone` can have this value: "local", an offset, or a name such as Europe/Prague.
 bool is_time_zone(const std::string& text);
-// The zone that a name such as "time_utc" or "Time (CET)" states, which may be unclear; empty if it states none.
+// The zone that a name such as "time_utc" or "Time (CET)" states, which may be unclear; empty if it states none. Brackets are
+// taken for a zone unless they hold a unit, a pattern or a known word.
 std::string zone_in_name(std::string_view name);
-// The zone that a cell consists of, such as "UTC", "+02:00", "EDT" or "Europe/Berlin (+02:00)"; empty for any other.
-std::string_view zone_in_cell(std::string_view cell);
+// What a title or another row without a reading says of a zone, which may be unclear; empty if nothing.
+std::string zone_in_text(std::string_view text);
+// The name under which that joins the unused cells of each row.
+inline constexpr std::string_view kTitleZone = "time zone of the title";
 
 // The moments that a date stands for. They differ in the hour that the end of summer time repeats.
 struct Moments {
@@ -41,8 +44,8 @@ class TimeZones {
   // no such time, or not the cell's abbreviation. kInvalidArgument if `of_name` is unclear.
   Result<std::optional<Moments>> moments_of(const TimeCell& cell, double ms, const std::string& of_name);
   // For a time that was read as local time, and another cell of its data. A zone there may be that of the times, or only the
-  // sensor's, so it is never used: kInvalidArgument if it differs from local time, and none is stated.
-  Status check_local(std::string_view cell, double utc_ms);
+  // sensor's, so it is never used: kInvalidArgument unless it is clearly that of local time, or one is stated.
+  Status check_local(std::string_view name, std::string_view cell, double utc_ms);
 
  private:
   const std::optional<cctz::time_zone>& find(const std::string& name);
