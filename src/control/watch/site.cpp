@@ -134,10 +134,11 @@ Status set_origin(const std::string& name, const std::string& given, const fs::p
   if (source.has_readings && !scheme_of(expanded).empty())
     return set_broker(given.starts_with("${") ? expanded : given, source, site);
   if (kind == camera::AddressKind::kNone || (kind == camera::AddressKind::kFile && !fs::exists(expanded, ignored)))
-    return Error{kind == camera::AddressKind::kNone ? ErrorCode::kInvalidArgument : ErrorCode::kNotFound,
-                 fmt::format("'{}' is no camera (rtsp://.., http://.., /dev/video0) and no existing video file, recording or "
-                             "table; for images use `tideline init --input` or `tideline run`",
-                             source.shown)};
+    return Error{
+        kind == camera::AddressKind::kNone ? ErrorCode::kInvalidArgument : ErrorCode::kNotFound,
+        fmt::format("'{}' is no camera (rtsp://.., http://.., /dev/video0) and no existing video file, recording or "
+                    "table (.csv, .tsv, .jsonl or '{{file: NAME}}'); for images use `tideline init --input` or `tideline run`",
+                    source.shown)};
   source.address = given;
   source.place = place_of(given);
   if (kind == camera::AddressKind::kFile) {

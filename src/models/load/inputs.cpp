@@ -393,10 +393,10 @@ Error no_array(const std::string& path) {
   const std::string begin = first_bytes(path, kLooked);
   const std::string_view what = known_content(begin);
   const bool is_other = !what.empty() && image_format(std::as_bytes(std::span(begin))) == ImageFormat::kUnknown;
-  return refused(
-      fmt::format("{} is not a .npy file{}", printable(path, 400),
-                  is_other ? fmt::format(" but {}", what)
-                           : "; an image needs an input section: give one with --config model.yaml (`tideline init` writes it)"));
+  return refused(fmt::format("{} is not a .npy file{}", printable(path, 400),
+                             is_other ? fmt::format(" but {}", what)
+                                      : "; an image needs an input section: give one with --config model.yaml (`tideline init` "
+                                        "writes it). A table of readings with this ending is given as '{file: NAME}'"));
 }
 
 std::string input_file_name(std::string_view input) {

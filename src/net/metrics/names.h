@@ -1,5 +1,5 @@
 // The metric families that several commands export. The first label is `model` in `serve` and `task` in a fleet.
-// docs/reference/apis.md lists all families with their labels.
+// docs/reference/apis.md lists all families.
 #pragma once
 
 #include "net/metrics/exposition.h"
