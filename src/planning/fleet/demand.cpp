@@ -358,8 +358,10 @@ const std::optional<Demands::RouteDemand>& Demands::demand_on(const FleetTask& t
       }
     }
     const Bytes headers = task.max_loss ? kRequestHeaderBytes : 0;
+    // A cut behind a detector's boxes is empty if the sample has no object. Its requests still cross the link.
     for (const HopEstimate& hop : estimated->hops)
-      if (hop.at == stage.at) add(up(hop.link), static_cast<double>(hop.bytes + headers) / links[hop.link].bytes_per_s);
+      if (hop.at == stage.at)
+        add(up(hop.link), static_cast<double>(std::max<Bytes>(hop.bytes + headers, 1)) / links[hop.link].bytes_per_s);
   }
   for (const HopEstimate& hop : std::views::reverse(estimated->hops))
     add(back(hop.link), static_cast<double>(hop.result_bytes) / links[hop.link].back_bytes_per_s);

@@ -208,6 +208,19 @@ TEST_F(FastUplink, ATaskWithoutABudgetStaysOnAnAbleGatewayToo) {
   EXPECT_THAT(ways_of(plan()), testing::ElementsAre("raw"));
 }
 
+TEST_F(FastUplink, ACutThatIsEmptyForTheSampleStillCostsBytes) {
+  set_tasks("rate: 1/s");
+  fleet.tasks[0].max_loss.reset();
+  fleet.tasks[0].min_accuracy.reset();
+  (void)plan();
+  profile.cuts[3].bytes = 0;
+  profiles = everywhere(fleet, profile);
+  EXPECT_THAT(ways_of(plan_fleet(fleet, profiles, {}).value()), testing::ElementsAre("gateway"));
+  const TaskPlacement split{{0, 0, 1, 3}};
+  for (const TaskHistory& history : {TaskHistory{.full_rate_hz = 1}, {.current = split, .home = split, .full_rate_hz = 1}})
+    EXPECT_THAT(ways_of(replan(fleet, profiles, {history}, {}, {}).value().plan), testing::ElementsAre("gateway"));
+}
+
 TEST_F(FastUplink, ARunningFleetLeavesAHomeOfWholeFramesAlsoBesideARefusedTask) {
   set_cameras("rate: 15/s, count: 3");
   fleet.tasks[2].rate_hz = 230;
