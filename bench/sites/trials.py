@@ -181,10 +181,11 @@ def idle(work: Workspace) -> None:
     shops.start_server("v1.onnx")
     shops.join("north")
     shops.wait("the site has no server", lambda: shops.status("north").get("links"))
-    time.sleep(45)
+    # Heartbeats and polls take this long to slow down.
+    time.sleep(90)
     rules = "".join(f"tcp {end} {port} counter; " for port in shops.ports for end in ("sport", "dport"))
     router.run("nft -f -", f"table ip bytes_used {{ chain both {{ type filter hook forward priority -10; {rules}}}; }}")
-    time.sleep(seconds := 4 * PERIOD_S)
+    time.sleep(seconds := 8 * PERIOD_S)
     counts = [int(each) * MONTH_S / seconds / 1e6 for each in re.findall(r" bytes (\d+)", router.run("nft list table ip bytes_used"))]
     print(f"  IP bytes in a month: {sum(counts[:2]):.0f} MB of reports, {sum(counts[2:]):.0f} MB to the server's node")
 

@@ -110,10 +110,14 @@ bool NodeWatch::schedule(Watched& watched, const WatchedWay& way, Nanos delay) {
   const auto run = [this, &watched, way] {
     // Without memory for the next job, this one goes on.
     do {
+      const SteadyTime began = std::chrono::steady_clock::now();
       guarded("probing a node", [&] {
         if (!stop_.cancelled() && !follow_poll(watched, way) && may_probe(watched, way)) check(watched, way);
       });
-    } while (!schedule(watched, way, kAskPeriod) && !stop_.wait_for(kAskPeriod));
+      // A poll that follows a held one at once carries the acknowledgement of its response, which saves a packet.
+      const bool was_held = watched.is_up && std::chrono::steady_clock::now() - began > kAskPeriod;
+      if (schedule(watched, way, was_held ? Nanos(0) : kAskPeriod)) return;
+    } while (!stop_.wait_for(kAskPeriod));
   };
   bool is_posted = false;
   guarded("scheduling a probe", [&] { is_posted = pool_.post(run, deadline_in(delay)); });

@@ -10,6 +10,7 @@
 #include "core/base/limits.h"
 #include "core/platform/thread_pool.h"
 #include "net/transport/idle_sockets.h"
+#include "net/wire/idle_heartbeat.h"
 
 namespace tideline {
 namespace {
@@ -230,11 +231,14 @@ bool ControlLink::tick() {
   if (heartbeat_) return check_heartbeat() && again_in(limits::kHeartbeatPeriod);
   const SteadyTime now = std::chrono::steady_clock::now();
   for (Session* session : sessions_) session->on_tick(now);
+  if (std::ranges::any_of(sessions_, &Session::is_in_use)) used_at_ = now;
+  const bool is_resting =
+      last_heartbeat_at_ && now - *last_heartbeat_at_ < wire::idle_heartbeat_period(*last_heartbeat_at_ - used_at_);
   // A response that comes within one period needs no heartbeat.
   const Nanos pause = limits::kHeartbeatPeriod - (waiting_ > 0 ? now - waiting_since_.load() : Nanos(0));
-  if (!is_check_due_.exchange(false) && now < idle_heartbeat_at_ && pause > Nanos(0)) return again_in(pause);
+  if (!is_check_due_.exchange(false) && is_resting && pause > Nanos(0)) return again_in(pause);
   const std::uint64_t id = ++last_id_;
-  idle_heartbeat_at_ = now + wire::kIdleHeartbeatPeriod;
+  last_heartbeat_at_ = now;
   heartbeat_.emplace(Heartbeat{id, Silence(channel_->connection(), limits::kHeartbeatPeriod, limits::kHeartbeatsMissedMax, 0)});
   (void)has_progressed(heartbeat_->traffic);
   lock.unlock();

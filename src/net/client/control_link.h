@@ -30,6 +30,8 @@ class ControlLink {
    public:
     virtual ~Session() = default;
     virtual const wire::SessionId& id() const = 0;
+    // As in net/wire/idle_heartbeat.h.
+    virtual bool is_in_use() const = 0;
     virtual void on_lost() = 0;
     // A few times a second.
     virtual void on_tick(SteadyTime now) = 0;
@@ -122,7 +124,8 @@ class ControlLink {
   std::uint64_t last_id_ TIDELINE_GUARDED_BY(mutex_) = 0;
   std::optional<Heartbeat> heartbeat_ TIDELINE_GUARDED_BY(mutex_);
   // The first is due at once: a node closes connections without heartbeats first.
-  SteadyTime idle_heartbeat_at_ TIDELINE_GUARDED_BY(mutex_) = {};
+  std::optional<SteadyTime> last_heartbeat_at_ TIDELINE_GUARDED_BY(mutex_);
+  SteadyTime used_at_ TIDELINE_GUARDED_BY(mutex_) = std::chrono::steady_clock::now();
   std::thread reader_;
 };
 

@@ -15,6 +15,7 @@
 #include "core/base/units.h"
 #include "net/client/control_link.h"
 #include "net/trust/names.h"
+#include "net/wire/idle_heartbeat.h"
 
 namespace tideline {
 namespace {
@@ -86,6 +87,8 @@ class Peer::Member final : public ControlLink::Session {
  public:
   explicit Member(Peer& peer) : peer_(peer) {}
   const wire::SessionId& id() const override { return peer_.options_.session; }
+  void note_use() { is_in_use_ = true; }
+  bool is_in_use() const override { return is_in_use_; }
   void on_lost() override { peer_.declare_dead(); }
   void on_tick(SteadyTime now) override {
     const std::lock_guard lock(peer_.mutex_);
@@ -100,6 +103,7 @@ class Peer::Member final : public ControlLink::Session {
 
  private:
   Peer& peer_;
+  std::atomic<bool> is_in_use_{false};
 };
 
 Peer::Peer(PeerOptions options) : options_(std::move(options)), member_(std::make_unique<Member>(*this)) {}
@@ -269,6 +273,7 @@ Result<Peer::Answer> Peer::relay(wire::FrameType type, std::span<const std::byte
 
 Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpose, std::span<const std::byte> meta,
                                     ConstPieces payload, const Patience& patience) {
+  if (wire::is_use(type)) member_->note_use();
   const SteadyTime deadline = patience.deadline;
   const bool may_be_held = purpose == wire::FrameType::kWatchStatus || purpose == wire::FrameType::kReadStreams;
   const Waiting waiting = may_be_held ? nullptr : begin_wait();
@@ -447,6 +452,7 @@ Peer::Pending::~Pending() {
 }
 
 Result<std::unique_ptr<Channel>> Peer::open_line(const Patience& patience) {
+  member_->note_use();
   if (!still_there()) return explain(Error{ErrorCode::kDisconnected, "it stopped responding"});
   auto opened = open_data(patience);
   if (!opened) return explain(std::move(opened).error());

@@ -11,6 +11,7 @@
 #include <iterator>
 
 #include "net/wire/codec.h"
+#include "net/wire/idle_heartbeat.h"
 #include "net/wire/samples.h"
 #include "net/wire/stored_messages.h"
 
@@ -767,6 +768,17 @@ TEST(InstallProgram, AStoredSharedCacheIsRead) {
   const ProgramStage stage = stream_seed<InstallProgram>(source, "-shared-cache").stages.at(0);
   EXPECT_TRUE(stage.hears_caches);
   EXPECT_EQ(stage.gates.at(1).cache.value().shared, (SharedCache{"lobby", sha256("results"), 7}));
+}
+
+TEST(IdleHeartbeat, SlowsDownOnlyWhileNothingButTheStatusIsAskedFor) {
+  using namespace std::chrono_literals;
+  EXPECT_FALSE(is_use(FrameType::kGetStatus) || is_use(FrameType::kWatchStatus));
+  for (const FrameType type : {FrameType::kRun, FrameType::kInstallProgram, FrameType::kReadStreams, FrameType::kForward})
+    EXPECT_TRUE(is_use(type));
+  EXPECT_EQ(idle_heartbeat_period(-1h), 10s) << "a use since the last heartbeat";
+  std::vector<Nanos> beats{0s};
+  while (beats.size() < 8) beats.push_back(beats.back() + idle_heartbeat_period(beats.back()));
+  EXPECT_THAT(beats, testing::ElementsAre(0s, 10s, 20s, 40s, 80s, 160s, 280s, 400s));
 }
 
 }  // namespace

@@ -50,6 +50,9 @@ class Caller {
   // A control connection is there and has beaten.
   bool beats() const { return beats_.load(std::memory_order_relaxed); }
   void has_beaten() { beats_.store(true, std::memory_order_relaxed); }
+  // As in net/wire/idle_heartbeat.h.
+  bool is_in_use() const { return is_in_use_.load(std::memory_order_relaxed); }
+  void note_use() { is_in_use_.store(true, std::memory_order_relaxed); }
   // Changes whenever data arrive on its data connections, also retransmitted ones: a heartbeat may wait behind them.
   std::uint64_t arrivals() const;
   bool has_requests() const;
@@ -87,6 +90,7 @@ class Caller {
   const wire::Role role_;
   const std::string name_;
   std::atomic<bool> beats_{false};
+  std::atomic<bool> is_in_use_{false};
   const std::shared_ptr<NextWays> ways_ = std::make_shared<NextWays>();
 
   mutable std::mutex mutex_;

@@ -8,6 +8,7 @@
 #include "core/base/limits.h"
 #include "core/base/refusals.h"
 #include "net/transport/silence.h"
+#include "net/wire/idle_heartbeat.h"
 #include "node/daemon/connection.h"
 
 namespace tideline {
@@ -26,6 +27,7 @@ constexpr std::size_t kRelayedPerSessionMax = 4;
 struct NodeConnection::Activity {
   std::uint64_t arrivals = 0;
   bool has_requests = false;
+  bool is_in_use = false;
   bool has_other_connections = false;
 };
 
@@ -34,6 +36,7 @@ NodeConnection::Activity NodeConnection::activity() const {
   for (const auto& [session, attached] : sessions_) {
     sum.arrivals += attached.caller->arrivals();
     sum.has_requests = sum.has_requests || attached.caller->has_requests();
+    sum.is_in_use = sum.is_in_use || attached.caller->is_in_use();
     sum.has_other_connections = sum.has_other_connections || attached.caller->connections() > 1;
   }
   return sum;
@@ -61,8 +64,9 @@ void NodeConnection::serve_control() {
     // A caller that has never sent a heartbeat may be a plain program with requests elsewhere.
     if (!beats && active.has_other_connections && silent < core_.options.idle_timeout) continue;
     if (beats && !silence) {
-      const bool is_overdue = (active.has_requests && !has_received) || shortages != core_.shortages ||
-                              silent > wire::kIdleHeartbeatPeriod + 4 * kBeatLate;
+      const Nanos period = active.is_in_use ? wire::kIdleHeartbeatPeriod : wire::kUnusedHeartbeatPeriodMax;
+      const bool is_overdue =
+          (active.has_requests && !has_received) || shortages != core_.shortages || silent > period + 4 * kBeatLate;
       if (!is_overdue) continue;
       shortages = core_.shortages;
       // Whether the caller's host acknowledges this tells a frozen caller from a full link.

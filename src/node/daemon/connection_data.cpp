@@ -13,6 +13,7 @@
 #include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "net/transport/idle_sockets.h"
+#include "net/wire/idle_heartbeat.h"
 #include "node/daemon/coding.h"
 #include "node/daemon/connection.h"
 #include "node/daemon/gates.h"
@@ -64,6 +65,7 @@ NodeConnection::Outcome NodeConnection::serve_data() {
     }
     const SteadyTime arrived = Clock::now();
     heard(arrived);
+    if (wire::is_use(frame->header.type)) caller_->note_use();
     if (frame->header.type == wire::FrameType::kGoodbye) {
       // No more requests: those that are here are answered still.
       if (channel_.skip_payload(*frame, transfer_deadline(frame->header.payload_bytes)))
