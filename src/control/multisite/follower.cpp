@@ -22,8 +22,6 @@ namespace tideline::multisite {
 namespace {
 
 constexpr std::chrono::milliseconds kFollowPeriod{250};
-// The meter reads the kernel's counters once a second, and those of a closed connection are gone.
-constexpr std::chrono::seconds kMeteredTime{3};
 // A site that has just started runs its present version for this long, to have something to compare with.
 constexpr Millis kBaselineTimeMax{60'000};
 constexpr int kChecksPerTrial = 30;
@@ -97,6 +95,7 @@ void Follower::take(const Result<std::string>& reply) {
   if (!orders) return;
   orders_ = std::move(*orders);
   contact_ms_ = wall_ms();
+  has_new_contact_ = true;
 }
 
 nlohmann::json Follower::status() {
@@ -127,8 +126,7 @@ void Follower::show(std::uint64_t order, Phase phase, const std::string& note) {
 }
 
 void Follower::run() {
-  Backoff retry(std::chrono::seconds(1), std::chrono::seconds(60));
-  SteadyTime retry_at;
+  FollowRetry retry;
   bool has_started = false;
   while (!stop_.wait_for(kFollowPeriod))
     guarded("following the server", [&] {
@@ -137,6 +135,7 @@ void Follower::run() {
       {
         const MutexLock lock(mutex_);
         orders = orders_;
+        if (std::exchange(has_new_contact_, false)) retry.note_contact();
         // The first report was sent before the tasks ran.
         has_change_ = has_change_ || !std::exchange(has_started, true);
       }
@@ -145,12 +144,12 @@ void Follower::run() {
         if (!done && problem.empty()) problem = done.error().message;
       };
       if (own_.phase == Phase::kTrial) attempt(judge());
-      if (std::chrono::steady_clock::now() < retry_at) return;
-      if (needs_reload_) attempt(reload(""));
+      if (!retry.is_due(std::chrono::steady_clock::now())) return;
+      // A new budget must be in force before the download that waits for it.
       if (orders) attempt(follow_terms(orders->uplink));
+      if (needs_reload_) attempt(reload(""));
       if (orders) attempt(follow_order(orders->order));
-      if (problem.empty()) retry.reset();
-      retry_at = problem.empty() ? SteadyTime() : deadline_in(retry.next());
+      retry.note_attempt(!problem.empty(), std::chrono::steady_clock::now());
       const MutexLock lock(mutex_);
       if (!problem.empty() && problem != problem_ && !stop_.cancelled()) news_.push_back("following the server: " + problem);
       problem_ = problem;
@@ -209,16 +208,14 @@ Status Follower::follow_order(const Order& order) {
 
 Result<HeldVersion> Follower::fetch(const HeldVersion& held) {
   const Order& order = download_->order();
-  // A fast link passes the allowance long before the meter shows it.
-  const Bytes received = download_->received_bytes(),
-              used = coordinator_.view()->monthly.value_or(fleet::MonthlyUse()).used_bytes;
+  Bytes counted = download_->received_bytes();
   const auto on_progress = [&](Bytes done, Bytes total) -> Status {
+    if (const Bytes received = download_->received_bytes(); received > counted)
+      allowance_.note_piece(received - std::exchange(counted, received), std::chrono::steady_clock::now());
     // A version on trial must not stay for as long as a download may take.
     if (own_.phase == Phase::kTrial) TIDELINE_CHECK_OK(judge());
     show(order.number, Phase::kDownloading, fmt::format("{} of {}", format_bytes(done), format_bytes(total)));
-    if (const auto month = coordinator_.view()->monthly;
-        month &&
-        (month->is_held || (month->budget_bytes > 0 && used + download_->received_bytes() - received > month->allowed_bytes)))
+    if (!allowance_.permits(coordinator_.view()->monthly, std::chrono::steady_clock::now()))
       return Error{ErrorCode::kOverloaded, "the download of a model waits for the monthly budget"};
     const MutexLock lock(mutex_);
     return orders_ && orders_->order.id != order.id ? Status(Error{ErrorCode::kCancelled, "the server wants another version"})

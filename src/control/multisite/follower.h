@@ -14,8 +14,8 @@
 
 #include "control/coordinator/coordinator.h"
 #include "control/multisite/download.h"
+#include "control/multisite/download_pace.h"
 #include "control/multisite/spot_checks.h"
-#include "core/base/backoff.h"
 #include "net/authority/renewer.h"
 
 namespace tideline::multisite {
@@ -65,6 +65,7 @@ class Follower final : private authority::Reporter {
 
   // Of the pool's thread:
   Membership own_;  // as stored
+  DownloadAllowance allowance_;
   std::optional<VersionDownload> download_;
   SteadyTime downloaded_at_;
   std::optional<Trial> trial_;
@@ -77,6 +78,7 @@ class Follower final : private authority::Reporter {
   std::optional<Orders> orders_ TIDELINE_GUARDED_BY(mutex_);
   std::string error_ TIDELINE_GUARDED_BY(mutex_);  // of the last refresh
   std::int64_t contact_ms_ TIDELINE_GUARDED_BY(mutex_) = 0;
+  bool has_new_contact_ TIDELINE_GUARDED_BY(mutex_) = false;
   SteadyTime reported_at_ TIDELINE_GUARDED_BY(mutex_);
   bool has_change_ TIDELINE_GUARDED_BY(mutex_) = false;  // since then
   std::vector<std::string> news_ TIDELINE_GUARDED_BY(mutex_);
