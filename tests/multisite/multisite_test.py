@@ -37,6 +37,7 @@ class Rollout(Case):
         self.assertIn("iou: 0.45", config.read_text())
         config.write_text(config.read_text().replace("iou: 0.45", "iou: 0.61"))
         (v1,) = shops.hashes("north")
+        self.assertRegex(self.tideline("fleet status hq").stdout, rf"(?m)^north .* v1 \w{{6}} +{v1} ")
         shops.watch("blind.onnx", "--trial", "3s")
         shops.wait("the blind model stays", lambda: shops.rollout() == "stopped" and len(shops.hashes("north")) == 3)
         self.assertIn("found 0 of", shops.status("hq")["rollout"]["text"])

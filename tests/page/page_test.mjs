@@ -401,7 +401,6 @@ async function adviseSlowCameras(page) {
   }
 }
 
-/** One of five pumps is in alert and a camera is offline: the page opens with both. Uses the files of showVisits(). */
 /** A server's overview on a phone, from stored reports. Uses the files of writeFleet(). */
 async function showSites(browser) {
   const run = (...words) => execFileSync(binary, words, { cwd: folder, stdio: 'pipe' });
@@ -412,7 +411,7 @@ async function showSites(browser) {
   for (const name of ['east', 'north', 'south']) run('fleet', 'invite', 'hq', name, '--gateway', '--listen', '127.0.0.1:7410');
   const report = { run: 'a', program: '2.0.0+5817abc6', model: 'shop 695e75', cameras: 2, cameras_up: 2, month_bytes: 3.1e9 };
   const sites = {
-    east: { seen_ms: Date.now(), report: { ...report, budget_bytes: 5e9 } },
+    east: { seen_ms: Date.now(), report: { ...report, model_hash: '5c6e30accc7e', budget_bytes: 5e9 } },
     north: { seen_ms: Date.now(), report: { ...report, model: kNasty, cameras_up: 1, problem: kNasty + 'x'.repeat(200) } },
     south: { seen_ms: Date.now() - 840_000, down_ms: 1, report },
   };
@@ -423,7 +422,7 @@ async function showSites(browser) {
   await page.goto((await up.says(/page at (\S+)/))[1]);
   await page.locator('#sites > .alert:first-child', { hasText: /down\s*south.*min ago/s }).waitFor();
   await page.locator('#sites > :nth-child(2) .reason', { hasText: `1 of 2 cameras do not run; ${kNasty}` }).waitFor();
-  await page.locator('#sites > :nth-child(3)', { hasText: '3.1 GB of 5 GB' }).waitFor();
+  await page.locator('#sites > :nth-child(3)', { hasText: /shop 695e75.*5c6e30accc7e.*3.1 GB of 5 GB/s }).waitFor();
   assert.equal(await page.locator('#sites img').count(), 0);
   await findsNothingSerious(page, 'sites on a phone');
   run('watch', 'lenet5.onnx', '--site', 'hq', '--first', 'south');
@@ -435,6 +434,7 @@ async function showSites(browser) {
   assert.equal((await up.ended).code, 0);
 }
 
+/** One of five pumps is in alert and a camera is offline: the page opens with both. Uses the files of showVisits(). */
 async function runSite(browser) {
   execFileSync(binary, ['zoo', 'series-forecaster', '--fields', '1', '--length', '4', '-o', 'pump.onnx'], { cwd: folder });
   writeFileSync(

@@ -34,6 +34,7 @@ void print_site_table(const nlohmann::ordered_json& sites) {
                {"last contact", "", Table::kLeft},
                {"program", "", Table::kLeft},
                {"model", "", Table::kLeft},
+               {"model_hash", "", Table::kLeft},
                {"cameras", ""},
                {"alarms", ""},
                {"this month", ""}});
@@ -41,7 +42,7 @@ void print_site_table(const nlohmann::ordered_json& sites) {
     const auto count = [&](const char* key) { return row.value(key, std::uint64_t{0}); };
     table.add(
         {row.value("name", ""), row.value("state", ""), contact_text(row), row.value("program", ""), version_text(row),
-         fmt::format("{} of {}", count("cameras_up"), count("cameras")), count("alarms"),
+         row.value("model_hash", ""), fmt::format("{} of {}", count("cameras_up"), count("cameras")), count("alarms"),
          format_bytes(count("month_bytes")) + (count("budget_bytes") > 0 ? " of " + format_bytes(count("budget_bytes")) : "")});
   }
   fmt::print("\n{}", table.text());

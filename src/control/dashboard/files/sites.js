@@ -4,7 +4,7 @@ import { size } from './monthly.js';
 
 /** @typedef {import('./state.js').JoinedSite} JoinedSite */
 
-const kFacts = ['Last contact', 'Model', 'Program', 'Cameras', 'Alarms', 'This month'];
+const kFacts = ['Last contact', 'Model', 'Model hash', 'Program', 'Cameras', 'Alarms', 'This month'];
 /** @type {Record<string, string>} */
 const kPhases = { trial: ', on trial', downloading: ', downloading the next' };
 
@@ -14,6 +14,7 @@ function facts(row, now) {
   return [
     `${stay(now - row.last_contact_ms)} ago`,
     row.model + (kPhases[row.phase] ?? ''),
+    row.model_hash,
     row.program,
     `${row.cameras_up} of ${row.cameras}`,
     String(row.alarms),

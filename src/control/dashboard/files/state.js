@@ -74,7 +74,8 @@
  * @property {'invited' | 'joining' | 'up' | 'down'} state
  * @property {number} last_contact_ms 0: never
  * @property {string} program
- * @property {string} model
+ * @property {string} model the version that the server has sent
+ * @property {string} model_hash as in its events; it also covers the site's own settings
  * @property {string} phase
  * @property {string} note
  * @property {number} cameras
