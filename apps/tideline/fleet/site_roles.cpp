@@ -109,12 +109,11 @@ std::future<std::string> SiteRoles::complete_status(std::future<std::string> rep
   if (name_.empty()) return reply;
   Result<std::string> status = fleet::parse_answer(reply.get());
   if (status) {
-    nlohmann::json keys = server_ ? server_->overview() : nlohmann::json::object();
+    auto keys = nlohmann::ordered_json::parse(*status);
     keys["site"] = name_;
+    if (server_) keys.update(nlohmann::ordered_json(server_->overview()));
     if (const auto follower = follower_.lock()) keys["server"] = follower->status();
-    // Both are objects with keys.
-    status->back() = ',';
-    *status += keys.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace).substr(1);
+    *status = keys.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
   }
   std::promise<std::string> completed;
   completed.set_value(fleet::write_answer(status));
