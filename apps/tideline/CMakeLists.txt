@@ -28,7 +28,7 @@ add_executable(tideline
   inspect/cmd_inspect.cpp
   init/cmd_init.cpp init/photo_answer.cpp init/way_trials.cpp
   zoo/cmd_zoo.cpp
-  watch/cmd_watch.cpp watch/password_prompt.cpp watch/watch_sites.cpp
+  watch/cmd_watch.cpp watch/password_prompt.cpp watch/watch_sites.cpp watch/watch_steps.cpp
   research/cmd_schedule.cpp
   research/cmd_reproduce.cpp research/cmd_simulate.cpp research/cmd_simulate_cluster.cpp
   plan/cmd_plan.cpp plan/plan_command.cpp plan/plan_group.cpp

@@ -340,7 +340,7 @@ def dependent_cells():
                        [(3, spelled(f"--{name} needs {row['Needs']}", entry))])
         if not row["With --private"] and ("private", entry) in PRESENT and (entry, row["Needs"]) != (FLEET, "--then"):
             yield cell("conflict", check_refusal, entry, Task({"private": True} | option),
-                       [(3, spelled(f"--{name} cannot be used with --private", entry)), (2, f"--cluster excludes --{name}")])
+                       [(3, spelled(f"--{name} cannot be used with --private", entry))])
 
 
 def main():

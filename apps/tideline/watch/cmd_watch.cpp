@@ -8,15 +8,12 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <poll.h>
-#include <unistd.h>
 
 #include "commands.h"
 #include "control/api/site_profiles.h"
 #include "control/launch/fleet_load.h"
 #include "control/tasks/fleet_models.h"
 #include "control/watch/detector_size.h"
-#include "control/watch/ending.h"
 #include "control/watch/fleet_text.h"
 #include "control/watch/handed_files.h"
 #include "control/watch/model_choice.h"
@@ -25,22 +22,17 @@
 #include "control/watch/site_store.h"
 #include "core/base/address_parts.h"
 #include "core/base/backoff.h"
-#include "core/base/characters.h"
 #include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/endpoints/sink_options.h"
 #include "core/platform/command_folder.h"
-#include "core/platform/file_stamp.h"
 #include "core/platform/files.h"
 #include "core/platform/state_folder.h"
 #include "core/platform/temp_folder.h"
 #include "fleet/fleet_up.h"
 #include "fleet/site_change.h"
-#include "models/autoconfig/reading.h"
-#include "models/load/config_lookup.h"
 #include "models/load/configured.h"
 #include "net/authority/folder.h"
-#include "net/http/protection.h"
 #include "options/log_option.h"
 #include "options/model_options.h"
 #include "options/site_options.h"
@@ -51,49 +43,14 @@
 #include "planning/task/options.h"
 #include "runtime/camera/first_frame.h"
 #include "runtime/camera/known_keys.h"
-#include "runtime/sinks/site_id.h"
 #include "runtime/sound/sound_input.h"
 #include "train/accept/accepted_periods.h"
 #include "watch/password_prompt.h"
 #include "watch/watch_sites.h"
+#include "watch/watch_steps.h"
 
 namespace tideline::app {
 namespace {
-
-struct WatchArguments {
-  std::string model;
-  std::vector<std::string> sources;
-  std::string config;
-  TaskSpec task{.entry = kAtWatch};
-  double max_rate_hz = 5;
-  bool has_rate = false;
-  double tolerance = 0;
-  std::string save;
-  std::string site;
-  std::string home_assistant;
-  bool reports_changes = false;
-  bool pauses = false;
-  bool opens_to_phone = false;
-  bool restores_previous = false;
-  std::vector<std::string> classes;
-  std::vector<std::string> unset;
-  std::string accept;
-  std::string accepted_key;
-  std::string detector_size;
-  std::string device;
-  PageArguments page;
-  FleetPlanArguments plan;
-  watch::HandedFiles handed;
-  SitesArguments sites;
-  bool has_acted = false;  // on the options of `sites`, so that a running site need not change any further
-
-  const std::string& lasting_folder() const { return site.empty() ? save : site; }
-};
-
-std::string absolute_path_of(const std::string& path) {
-  std::error_code ignored;
-  return path.empty() ? path : std::filesystem::absolute(path, ignored).string();
-}
 
 std::string pace_text(const watch::Pace& pace) {
   return fmt::format("{:g} frames/s per source, deadline {:g} s", pace.rate_hz, pace.deadline.count() / 1e3);
@@ -136,24 +93,6 @@ Result<std::string> sample_frame(const Context& context, const watch::Site& site
     print_note(context, fmt::format("{}: {}", source.task, printable(frame.error().message, 400)));
   }
   return Error{ErrorCode::kInvalidArgument, "no source given"};
-}
-
-Result<std::string> inferred_config(const Context& context, const watch::Site& site, const std::string& photo) {
-  ReadingOptions options = watch::reading_options(site.has_default_detector, photo);
-  if (!site.has_default_detector)
-    options.has_photo_shape = [&] { return watch::cameras_share_shape(site, {.cancel = context.interrupted}); };
-  auto reading = read_a_model(site.model, options, context.interrupted);
-  if (!reading) return with_context(reading.error(), "the model needs a model.yaml (--config), and none could be generated");
-  TIDELINE_CHECK_OK(check_normalisation_is_known(*reading, site.model));
-  if (site.has_default_detector)
-    watch::set_default_thresholds(*reading);
-  else
-    print_note(context, fmt::format("treating {} as {}; `tideline init` explains these settings", printable(reading->model, 200),
-                                    printable(summary(*reading), 400)));
-  if (!reading->config.output || reading->config.output->steps.empty())
-    for (const std::string& note : reading->notes) print_note(context, printable(note, 400));
-  // The site chooses the default detector's size.
-  return write_model_yaml(*reading, site.has_default_detector ? "" : site.model);
 }
 
 // Beside `max_loss`, a fleet file takes only the number of blocks.
@@ -233,33 +172,6 @@ Status fit_default_detector(const Context& context, const WatchArguments& argume
   return watch::write_draft(draft, site);
 }
 
-// As after `| head -1`.
-bool has_lost_its_only_reader(const fleet::FleetView& view) {
-  if (!view.site || view.sinks.size() != 1 || std::ranges::none_of(view.site->answers, answers::is_standard_output)) return false;
-  pollfd output{.fd = STDOUT_FILENO, .events = 0, .revents = 0};
-  return ::poll(&output, 1, 0) > 0;
-}
-
-// `committed` may be null. It keeps other edits waiting until the fleet has started and can check them.
-Status run_until_ended(Context& context, const OwnedFleet& fleet, std::unique_ptr<site::FolderEdit> committed) {
-  watch::Ending ending(!fleet.is_temporary, std::chrono::steady_clock::now());
-  return run_owned_fleet(context, fleet, [&](const fleet::FleetView& view) -> Result<bool> {
-    committed.reset();
-    TIDELINE_TRY(const bool has_ended, ending.has_ended(view, std::chrono::steady_clock::now()));
-    return has_ended || (fleet.page.address == "off" && has_lost_its_only_reader(view));
-  });
-}
-
-void print_run_note(const Context& context, const OwnedFleet& fleet) {
-  print_note(context, "Ctrl-C stops; for counters run: tideline fleet status " + suggested_word(fleet.file));
-}
-
-Status print_site_notes(const Context& context, const Result<std::vector<std::string>>& notes) {
-  if (!notes) return notes.error();
-  for (const std::string& note : *notes) print_note(context, note);
-  return {};
-}
-
 // What options of the command line need, and tasks of the site have already. The edited fleet file is checked for each task.
 Features needs_met_by(const watch::StoredSite& stored, const WatchArguments& arguments) {
   Features present, met;
@@ -273,84 +185,6 @@ Features needs_met_by(const watch::StoredSite& stored, const WatchArguments& arg
     if (option->needs != Feature::kNone && present.has(option->needs)) met.set(option->needs);
   const bool keeps_codec = arguments.task.choice.codecs.empty() && present.has(Feature::kLossyCodec);
   return met.set(Feature::kLossyCodec, arguments.tolerance > 0 && keeps_codec);
-}
-
-// Everything of the command line but the models. Wrong flags should not wait for a download and a measurement.
-Result<watch::Site> read_watch_arguments(const WatchArguments& arguments, const site::Texts& stored_secrets = {},
-                                         Features known = {}) {
-  if (arguments.model == "-" || arguments.config == "-")
-    return Error{ErrorCode::kInvalidArgument, "`watch` cannot read the model or --config from standard input: name a file"};
-  for (const std::string& source : arguments.sources)
-    if (arguments.model.empty() && watch::names_model(source, true))
-      return Error{ErrorCode::kInvalidArgument, "the model comes first: tideline watch MODEL SOURCE..."};
-  // A site is a cluster, also while it has one machine. The dashboard shows its events.
-  TaskSpec checked = arguments.task;
-  if (checked.cluster.empty() && !arguments.lasting_folder().empty()) checked.cluster = site::kClusterFile;
-  TIDELINE_CHECK_OK(check_task(checked, known | Features{Feature::kEvents, Feature::kFleetTask}));
-  for (const auto& [option, text] : arguments.task.texts)
-    if (option->feature == Feature::kLimit && !text.starts_with("leakage="))
-      return Error{ErrorCode::kInvalidArgument,
-                   "--limit takes only leakage here: admission sets the others for all sources together"};
-  TIDELINE_TRY(watch::Site site,
-               watch::site_of(arguments.sources, arguments.task.events, arguments.home_assistant, stored_secrets));
-  TIDELINE_TRY(site.zones, parse_zone_options(arguments.task.zones));
-  watch::store_secrets(site.secrets);
-  site.classes = arguments.classes;
-  if (arguments.opens_to_phone) {
-    if (arguments.site.empty() || arguments.page.address == "off") CLI::refuse("--phone", "it needs --site, and the dashboard");
-    site.phone = {.port = page::kDefaultPort, .keeps_address = !arguments.page.address.empty()};
-  }
-  site.handed_files = arguments.handed.copies;
-  site.reports_changes = arguments.reports_changes;
-  site.config = absolute_path_of(arguments.config);
-  site.task = arguments.task;
-  if (const auto deadline = site.task.choice.question.limits.of(Objective::kLatency)) site.fixed_deadline = Millis(*deadline);
-  site.tolerance = arguments.tolerance;
-  if ((features_of(site.task) | known).has(Feature::kLossyCodec) != (site.tolerance > 0))
-    return Error{ErrorCode::kInvalidArgument,
-                 "a lossy --codec and --tolerance need each other, as in --codec fp16 --tolerance 0.01"};
-  std::string& leakage_file = site.task.choice.question.limits.leakage_file;
-  leakage_file = absolute_path_of(leakage_file);
-  site.task.cluster = absolute_path_of(site.task.cluster);
-  if (!site.task.cluster.empty()) {
-    SourceQuery query = source_query_of(site.task);
-    query.model = arguments.model;
-    query.config = arguments.config;
-    TIDELINE_TRY(const SourcedCluster sourced, read_with_source(site.task.cluster, query));
-    const Cluster& cluster = sourced.cluster;
-    const Node& source = cluster.nodes[static_cast<std::size_t>(cluster.source)];
-    if (source.tier == Tier::kDevice)
-      TIDELINE_CHECK_OK(check_task(site.task, known | Features{Feature::kEvents, Feature::kDeviceSource}));
-    site.node = source.name;
-    site.node_note = sourced.note;
-  }
-  if (arguments.device != "cpu") site.device = arguments.device;
-  TIDELINE_CHECK_OK(http::check_files(arguments.page.http));
-  if (const std::string& address = arguments.page.address; !address.empty() && address != "off" && !arguments.site.empty())
-    if (const auto parsed = parse_address(address); !parsed) return with_context(parsed.error(), "--dashboard");
-  return site;
-}
-
-Status set_first_model(const Context& context, const std::string& word, watch::Site& site) {
-  if (word.empty()) {
-    for (const watch::Source& source : site.sources)
-      if (source.has_readings || reads_sound(source.address, site.config))
-        return Error{ErrorCode::kInvalidArgument,
-                     fmt::format("{} has no images, so it needs a model: tideline watch MODEL SOURCE{}", source.shown,
-                                 source.has_readings ? ". `tideline train --anomaly FILE.csv --out MODEL` makes one" : "")};
-    print_note(context, watch::kDefaultDetectorNote);
-    site.has_default_detector = true;
-  }
-  TIDELINE_TRY(const watch::ChosenModel model, watch::choose_model(word, caller_of(context).control));
-  site.model = model.file;
-  site.model_name = model.name;
-  site.pinned = model.pinned;
-  if (!site.config.empty() || !model.pinned.empty()) return {};
-  const ConfigLookup found = find_config(model.file, model.config);
-  if (!found.noise) print_note(context, found.noise.error().message);
-  site.config = absolute_path_of(found.file);
-  if (!site.config.empty()) print_note(context, fmt::format("using {}; --config selects another", printable(site.config, 400)));
-  return {};
 }
 
 Status set_second_model(const Context& context, watch::Site& site) {
@@ -404,64 +238,6 @@ Result<std::string> lasting_history(const Context& context, const WatchArguments
   return file;
 }
 
-// For what a new folder gets in the same way as an existing one. The edit is still to be committed.
-Result<std::unique_ptr<site::FolderEdit>> amend_site(const Context& context, const std::string& folder, watch::Site change) {
-  TIDELINE_TRY(auto edit, begin_site_edit(context, folder));
-  TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
-  TIDELINE_TRY(const watch::EditedSite edited, watch::edit_site(*edit, stored, std::move(change)));
-  TIDELINE_CHECK_OK(print_site_notes(context, edited.notes));
-  return edit;
-}
-
-Status report_changes(const Context& context, const std::string& folder) {
-  TIDELINE_TRY(const auto edit, amend_site(context, folder, {.reports_changes = true}));
-  return edit->commit();
-}
-
-Status save_site(const Context& context, const WatchArguments& arguments, const watch::Site& site, const std::string& draft) {
-  const std::string& folder = arguments.lasting_folder();
-  TIDELINE_CHECK_OK(print_site_notes(context, watch::create_site(folder, site)));
-  if (site.reports_changes) TIDELINE_CHECK_OK(report_changes(context, folder));
-  print_note(context, fmt::format("saved the site, readable only by you; to run it again: tideline watch --site {}",
-                                  suggested_word(folder)));
-  // With --save this run stays in the draft, and must announce the same entities as later ones.
-  std::error_code ignored;
-  std::filesystem::copy(site::path_in(folder, answers::kSiteIdFile), site::path_in(draft, answers::kSiteIdFile), ignored);
-  std::filesystem::copy(site::path_in(draft, site::kCameraKeysFolder), site::path_in(folder, site::kCameraKeysFolder), ignored);
-  if (arguments.site.empty() || !site.task.cluster.empty() || site.sources.empty()) return {};
-  // Without them the model is measured again.
-  std::filesystem::copy(profiles_folder(site::path_in(draft, site::kClusterFile)),
-                        profiles_folder(site::path_in(folder, site::kClusterFile)), ignored);
-  if (!arguments.sites.join.empty()) return {};
-  print_note(context,
-             fmt::format("to add a machine: tideline fleet invite {} --listen ADDRESS_OF_THIS_MACHINE", suggested_word(folder)));
-  return {};
-}
-
-// The stored options of the dashboard have to work, or the site would not start again. `options`: those of this run.
-Status try_dashboard(const Context& context, const site::FolderEdit& edit, PageArguments options) {
-  TIDELINE_TRY(const site::Settings stored, site::read_settings(edit.folder()));
-  TIDELINE_TRY(const watch::StoredSite staged, watch::StoredSite::open(edit));
-  if (staged.settings.dashboard == stored.dashboard) return {};
-  const bool is_running = site::is_running(edit.folder());
-  if (is_running) options = {};
-  TIDELINE_CHECK_OK(apply_stored_options(edit.folder(), staged.settings, options));
-  if (auto address = parse_address(options.address); is_running && address) {
-    TIDELINE_TRY(const auto running, running_dashboard(context, edit.folder()));
-    // The site has that port itself.
-    if (const auto own = parse_address(running ? running->address : ""); own && own->port == address->port)
-      options.address = to_string(Address{.host = address->host, .port = 0});
-  }
-  options.http.logins = edit.staged(options.http.logins);
-  TIDELINE_CHECK_OK(http::check_files(options.http));
-  // A change that is refused leaves no key behind.
-  TIDELINE_TRY(const TempFolder trust, TempFolder::make("tideline-dashboard"));
-  const Context silent{.quiet = true, .interrupted = context.interrupted};
-  TIDELINE_CHECK_OK(open_page(silent, options, site::path_in(edit.folder(), site::kFleetFile), staged.fleet,
-                              {.files = options.http, .trust_folder = trust.path()}));
-  return {};
-}
-
 // The port that --phone opens unless the site has stored one: a running site keeps its own.
 Result<std::uint16_t> phone_port(const Context& context, const std::string& folder) {
   if (!site::is_running(folder)) return page::kDefaultPort;
@@ -492,83 +268,6 @@ Status try_node(Context context, const site::FolderEdit& edit, const watch::Stor
   TIDELINE_TRY(const auto host, open_host(context, site::path_in(edit.folder(), site::kFleetFile)));
   const auto started = host->load_fleet(context.interrupted, &edit);
   return started ? Status() : with_context(edit.with_final_paths(started.error()), "the site stays as it was");
-}
-
-// Returns whether a running site has taken it.
-Result<bool> commit_change(const Context& context, const WatchArguments& arguments, site::FolderEdit& edit,
-                           const fleet::Fleet& before, const std::vector<std::string>& tasks) {
-  return commit_site_edit(context, edit, {before, tasks, arguments.plan.profile_seconds},
-                          site::path_in(edit.folder(), site::kFleetFile) + ".sock");
-}
-
-Status run_site(Context& context, const WatchArguments& arguments, std::unique_ptr<site::FolderEdit> committed) {
-  OwnedFleet owned{.file = site::path_in(arguments.site, site::kFleetFile),
-                   .page = arguments.page,
-                   .plan = arguments.plan,
-                   .is_temporary = false};
-  owned.page.edits_by_default = true;
-  TIDELINE_TRY(const site::Settings settings, site::read_settings(arguments.site));
-  TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(owned.file, true));
-  const auto own_credentials = context.credentials;
-  // From the start, so that a machine can be added without a restart.
-  if (!own_credentials && fleet.cluster.nodes.size() == 1 && site::own_node_in(fleet.cluster, settings) != nullptr)
-    TIDELINE_CHECK_OK(site::create_trust(arguments.site, settings.own_node));
-  print_run_note(context, owned);
-  Status ended = run_until_ended(context, owned, std::move(committed));
-  if (ended || ended.error().code != ErrorCode::kInfeasible) return ended;
-  // No task can run, as after a move to a slower machine.
-  context.credentials = own_credentials;
-  std::vector<std::string> tasks;
-  for (const fleet::FleetTask& task : fleet.tasks) tasks.push_back(task.name);
-  TIDELINE_TRY(auto edit, begin_site_edit(context, arguments.site));
-  const std::string before = file_stamp(owned.file);
-  if (!commit_change(context, arguments, *edit, fleet, tasks) || file_stamp(owned.file) == before) return ended;
-  return run_until_ended(context, owned, std::move(edit));
-}
-
-Status save_with_dashboard(const Context& context, const WatchArguments& arguments, const watch::Site& site,
-                           const std::string& draft) {
-  TIDELINE_CHECK_OK(save_site(context, arguments, site, draft));
-  site::Texts dashboard = options_to_store(arguments.page);
-  // With --save, the dashboard's address and login concern this run only.
-  if (arguments.site.empty()) std::erase_if(dashboard, [](const auto& option) { return !option.first.starts_with("history"); });
-  TIDELINE_TRY(const auto options,
-               amend_site(context, arguments.lasting_folder(), {.dashboard = dashboard, .phone = site.phone}));
-  TIDELINE_CHECK_OK(try_dashboard(context, *options, arguments.page));
-  return options->commit();
-}
-
-// A version is a model with its model.yaml. Each site has its own options.
-void refuse_task_options(const WatchArguments& arguments) {
-  const auto is_of_tasks = [](const auto& given) { return given.first->feature != Feature::kEvents; };
-  if (std::ranges::any_of(arguments.task.texts, is_of_tasks) || !arguments.task.zones.empty() ||
-      !arguments.task.cluster.empty() || arguments.has_rate || !arguments.task.then.model.empty() || !arguments.classes.empty() ||
-      arguments.reports_changes || arguments.pauses)
-    CLI::refuse("SOURCE", "a model without a source is for the sites of a server, and these set the options of tasks themselves");
-}
-
-// A site without a source, for other sites to join.
-Status start_new_server(Context& context, const WatchArguments& arguments) {
-  refuse_task_options(arguments);
-  if (!arguments.unset.empty() || context.credentials) CLI::refuse("--site", "a new server takes neither --unset nor --trust");
-  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
-  TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
-  TIDELINE_CHECK_OK(watch::check_unused(arguments.site, site));
-  site.node = server_node_name(arguments.site);
-  site.pace.deadline = std::chrono::seconds(1);
-  if (site.config.empty()) {
-    TIDELINE_TRY(site.files[watch::kConfigFile], inferred_config(context, site, ""));
-  }
-  TIDELINE_CHECK_OK(authority::make_private_folder(arguments.site));
-  TIDELINE_CHECK_OK(roll_out(context, {}, arguments.site, {site.model, site.config},
-                             [&] { return Result<std::string>(site.files.at(watch::kConfigFile)); }));
-  TIDELINE_TRY(const TempFolder draft, TempFolder::make("tideline-watch"));
-  TIDELINE_CHECK_OK(save_with_dashboard(context, arguments, site, draft.path()));
-  print_note(context,
-             fmt::format("without a source it is a server; to add a site: tideline fleet invite {} NAME --gateway --listen "
-                         "ADDRESS_OF_THIS_MACHINE",
-                         suggested_word(arguments.site)));
-  return run_site(context, arguments, nullptr);
 }
 
 // Measures a new site in a temporary folder, and runs it there unless it is for --site.
@@ -642,15 +341,6 @@ Status complete_change(const Context& context, const WatchArguments& arguments, 
   return complete_draft(context, arguments, site, draft.path());
 }
 
-// False for a folder of other files, such as a camera's pictures.
-bool may_hold_model(const std::string& path) {
-  std::error_code error;
-  if (!std::filesystem::is_directory(path, error)) return std::filesystem::exists(path, error);
-  for (std::filesystem::directory_iterator each(path, error), end; !error && each != end; each.increment(error))
-    if (lower_case(each->path().string()).ends_with(".onnx")) return true;
-  return false;
-}
-
 // The first word may name both a task and a model's folder. For a sink or a pause of bare names, it means the task.
 void take_task_name(const watch::StoredSite& stored, WatchArguments& arguments) {
   std::string word = arguments.model;
@@ -687,7 +377,7 @@ Status change_site(Context& context, WatchArguments arguments) {
   if (site.phone) {
     TIDELINE_TRY(site.phone->port, phone_port(context, folder));
   }
-  site.device = arguments.device;
+  site.device = arguments.task.device;
   site.dashboard = options_to_store(arguments.page);
   // The history remembers its last limits, so it has to be given the defaults.
   for (const auto& limit : default_history_options())
@@ -743,10 +433,7 @@ Status restore_previous(Context& context, const WatchArguments& arguments) {
   if (!arguments.site.empty()) TIDELINE_CHECK_OK(enter_site(context, arguments.site));
   if (arguments.site.empty() || !site::is_site(arguments.site))
     CLI::refuse("--previous", "it needs the --site of an existing site");
-  if (is_server(arguments.site)) {
-    TIDELINE_CHECK_OK(roll_back(context, arguments.site));
-    return site::is_running(arguments.site) ? Status() : run_site(context, arguments, nullptr);
-  }
+  if (is_server(arguments.site)) return roll_back(context, arguments);
   TIDELINE_TRY(auto edit, begin_site_edit(context, arguments.site));
   TIDELINE_TRY(const watch::StoredSite stored, watch::StoredSite::open(*edit));
   camera::remember_keys_in(site::path_in(arguments.site, site::kCameraKeysFolder));
@@ -832,42 +519,6 @@ Status accept_camera_key(const Context& context, const WatchArguments& arguments
   TIDELINE_TRY(const std::vector<std::string> cameras,
                camera::accept_key(site::path_in(arguments.site, site::kCameraKeysFolder), arguments.accepted_key));
   print_note(context, printable(fmt::format("accepted the new key of {}", fmt::join(cameras, ", ")), 400));
-  return {};
-}
-
-// On a server, a model without a source or a task is for its sites. It leaves `arguments` with the rest of the command line.
-Status apply_rollout_options(const Context& context, WatchArguments& arguments) {
-  const bool is_for_sites = !arguments.site.empty() && is_server(arguments.site) && arguments.sources.empty();
-  if (!is_for_sites && arguments.sites.is_about_rollout())
-    CLI::refuse("--site", "--first, --trial and --confirm need the folder of a server, and no source");
-  if (!is_for_sites ||
-      (!may_hold_model(arguments.model) && !arguments.model.starts_with("hf:") && !arguments.sites.is_about_rollout()))
-    return {};
-  refuse_task_options(arguments);
-  watch::Site site{.config = absolute_path_of(std::exchange(arguments.config, ""))};
-  if (!arguments.model.empty()) TIDELINE_CHECK_OK(set_first_model(context, std::exchange(arguments.model, ""), site));
-  TIDELINE_TRY(arguments.has_acted, roll_out(context, arguments.sites, arguments.site, {site.model, site.config},
-                                             [&] { return inferred_config(context, site, ""); }));
-  return {};
-}
-
-// In the same way for --identity, --join and --unset join.
-Status apply_membership_options(const Context& context, WatchArguments& arguments) {
-  const SitesArguments& sites = arguments.sites;
-  if (arguments.site.empty() && !(sites.identity + sites.join).empty()) CLI::refuse("--site", "--identity and --join need it");
-  if (sites.join.empty() && !sites.token_file.empty()) CLI::refuse("--token-file", "it needs --join");
-  TIDELINE_CHECK_OK(settle_identity(context, arguments.sites, arguments.site));
-  if (!arguments.site.empty() && site::is_site(arguments.site) && std::erase(arguments.unset, "join") > 0) {
-    TIDELINE_CHECK_OK(leave_site_server(context, arguments.site));
-    arguments.has_acted = true;
-  }
-  if (arguments.sites.join.empty()) return {};
-  // The token works only once.
-  if (!site::is_site(arguments.site) && arguments.sources.empty()) CLI::refuse("SOURCE", "name the cameras of the new site");
-  const bool wants_model = arguments.model.empty() && arguments.config.empty() && arguments.detector_size.empty();
-  TIDELINE_TRY(const multisite::HeldVersion held, join_site_to_server(context, arguments.sites, arguments.site, wants_model));
-  if (!held.id.empty()) std::tie(arguments.model, arguments.config) = std::pair(held.file, held.config);
-  arguments.has_acted = true;
   return {};
 }
 
@@ -977,7 +628,6 @@ void add_watch_command(CLI::App& app, Context& context) {
   command.add_option("--save", arguments->save, "Write a new site to this folder, but run without it. No file is overwritten")
       ->type_name("DIR")
       ->excludes("--site");
-  command.get_option("--device")->excludes("--cluster");
   command.add_flag(
       "--phone", arguments->opens_to_phone,
       "Open the site's dashboard to the local network, with HTTPS and a login that it prints. --unset phone closes it");
@@ -1002,10 +652,6 @@ void add_watch_command(CLI::App& app, Context& context) {
         !arguments->site.empty() && !why.empty())
       CLI::refuse("--site", why);
     arguments->page.open_to = context.open_to;
-    // It is a setting of the site's own node, and of none of its tasks.
-    arguments->device = std::exchange(arguments->task.device, {});
-    std::erase_if(arguments->task.given, [](const TaskOption* option) { return option->feature == Feature::kDevice; });
-    std::erase_if(arguments->task.texts, [](const auto& text) { return text.first->feature == Feature::kDevice; });
     arguments->has_rate = command.get_option("--rate")->count() > 0;
     const bool accepts_key = !arguments->accepted_key.empty();
     const bool restores = arguments->restores_previous;
@@ -1015,8 +661,8 @@ void add_watch_command(CLI::App& app, Context& context) {
     bool has_more = !arguments->model.empty() || !arguments->task.given.empty() || !options_to_store(arguments->page).empty() ||
                     std::ssize(arguments->unset) + std::ranges::count(others, true) != 1;
     for (const char* flag :
-         {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate", "--device",
-          "--detector-size", "--pause", "--classes", "--phone", "--join", "--identity", "--first", "--trial", "--confirm"})
+         {"--home-assistant", "--changes", "--config", "--cluster", "--events", "--tolerance", "--rate", "--detector-size",
+          "--pause", "--classes", "--phone", "--join", "--identity", "--first", "--trial", "--confirm"})
       has_more = has_more || command.get_option(flag)->count() > 0;
     if (restores && has_more) CLI::refuse("--previous", "make other changes in another command");
     if (restores) return restore_previous(context, *arguments);

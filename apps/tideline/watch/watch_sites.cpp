@@ -1,12 +1,18 @@
 #include "watch/watch_sites.h"
 
+#include <algorithm>
 #include <filesystem>
+#include <functional>
+#include <tuple>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "control/multisite/joining.h"
 #include "control/multisite/site_table.h"
+#include "control/multisite/versions.h"
 #include "control/site/identity.h"
+#include "control/watch/site_store.h"
 #include "core/base/name.h"
 #include "core/base/text.h"
 #include "core/platform/command_folder.h"
@@ -14,6 +20,7 @@
 #include "core/platform/temp_folder.h"
 #include "core/platform/wall_time.h"
 #include "fleet/site_change.h"
+#include "net/authority/folder.h"
 #include "net/authority/issuer_address.h"
 #include "net/trust/names.h"
 #include "options/model_options.h"
@@ -40,29 +47,6 @@ std::string rollout_note(const multisite::Rollout& rollout, const std::string& f
                      rollout.wanted.name, rollout.first.empty() ? "one site" : rollout.first, suggested_word(folder));
 }
 
-}  // namespace
-
-void add_sites_options(CLI::App& command, SitesArguments& arguments) {
-  command
-      .add_option("--identity", arguments.identity,
-                  "For a copy of a site folder: `new` gives it its own name and keys; `keep` says that the site has moved here")
-      ->check(CLI::IsMember({"new", "keep"}));
-  command
-      .add_option("--join", arguments.join,
-                  "Join the server that has invited this site, and take its model unless one is named. --unset join leaves it")
-      ->type_name("HOST[:PORT]")
-      ->excludes("--cluster");
-  command
-      .add_option("--token-file", arguments.token_file, "With --join: the file with the invitation's token; - is standard input")
-      ->type_name("FILE");
-  command.add_option("--first", arguments.first, "On a server: the site that tries a new model first (default: any that is up)")
-      ->type_name("SITE");
-  add_seconds_option(command, "--trial", arguments.trial_s, multisite::kTrialMsMax / 1e3,
-                     "On a server: for how long each site tries a new model (default: 10 minutes)");
-  command.add_flag("--confirm", arguments.confirms,
-                   "On a server: the model that is named or being rolled out need not find the objects of its predecessor");
-}
-
 Status settle_identity(const Context& context, const SitesArguments& arguments, const std::string& folder) {
   if (arguments.identity.empty()) return {};
   if (!site::is_site(folder)) CLI::refuse("--identity", "it needs the --site of an existing site");
@@ -78,6 +62,7 @@ Status settle_identity(const Context& context, const SitesArguments& arguments, 
   return {};
 }
 
+// For a folder that is no site yet, and with `wants_model`, it returns the server's model with absolute paths.
 Result<multisite::HeldVersion> join_site_to_server(const Context& context, const SitesArguments& arguments,
                                                    const std::string& folder, bool wants_model) {
   const auto server = authority::with_default_port(arguments.join, authority::kIssuerPort);
@@ -106,10 +91,6 @@ Status leave_site_server(const Context& context, const std::string& folder) {
   return reload_running_site(context, folder);
 }
 
-bool is_server(const std::string& folder) {
-  return site::is_site(folder) && (site::has(folder, multisite::kRolloutFile) || site::has(folder, site::kRosterFile));
-}
-
 std::string server_node_name(const std::string& folder) {
   std::error_code ignored;
   const std::string name = (std::filesystem::absolute(folder, ignored) / "").lexically_normal().parent_path().filename();
@@ -119,6 +100,8 @@ std::string server_node_name(const std::string& folder) {
   return is_usable ? name : "headquarters";
 }
 
+// `infer` returns a model.yaml, for a version without one that does not inherit one either. Returns whether the command has
+// changed anything. Without a model, it confirms the present rollout.
 Result<bool> roll_out(const Context& context, const SitesArguments& arguments, const std::string& folder,
                       multisite::NewVersion version, const std::function<Result<std::string>()>& infer) {
   TIDELINE_TRY(const auto edit, begin_site_edit(context, folder));
@@ -165,12 +148,109 @@ Result<bool> roll_out(const Context& context, const SitesArguments& arguments, c
   return true;
 }
 
-Status roll_back(const Context& context, const std::string& folder) {
-  TIDELINE_TRY(const auto edit, begin_site_edit(context, folder));
-  TIDELINE_TRY(const multisite::Rollout before, multisite::read_rollout(folder));
+// A version is a model with its model.yaml. Each site has its own options.
+void refuse_task_options(const WatchArguments& arguments) {
+  const auto is_of_tasks = [](const auto& given) {
+    return given.first->feature != Feature::kEvents && given.first->feature != Feature::kDevice;
+  };
+  if (std::ranges::any_of(arguments.task.texts, is_of_tasks) || !arguments.task.zones.empty() ||
+      !arguments.task.cluster.empty() || arguments.has_rate || !arguments.task.then.model.empty() || !arguments.classes.empty() ||
+      arguments.reports_changes || arguments.pauses)
+    CLI::refuse("SOURCE", "a model without a source is for the sites of a server, and these set the options of tasks themselves");
+}
+
+}  // namespace
+
+void add_sites_options(CLI::App& command, SitesArguments& arguments) {
+  command
+      .add_option("--identity", arguments.identity,
+                  "For a copy of a site folder: `new` gives it its own name and keys; `keep` says that the site has moved here")
+      ->check(CLI::IsMember({"new", "keep"}));
+  command
+      .add_option("--join", arguments.join,
+                  "Join the server that has invited this site, and take its model unless one is named. --unset join leaves it")
+      ->type_name("HOST[:PORT]")
+      ->excludes("--cluster");
+  command
+      .add_option("--token-file", arguments.token_file, "With --join: the file with the invitation's token; - is standard input")
+      ->type_name("FILE");
+  command.add_option("--first", arguments.first, "On a server: the site that tries a new model first (default: any that is up)")
+      ->type_name("SITE");
+  add_seconds_option(command, "--trial", arguments.trial_s, multisite::kTrialMsMax / 1e3,
+                     "On a server: for how long each site tries a new model (default: 10 minutes)");
+  command.add_flag("--confirm", arguments.confirms,
+                   "On a server: the model that is named or being rolled out need not find the objects of its predecessor");
+}
+
+bool is_server(const std::string& folder) {
+  return site::is_site(folder) && (site::has(folder, multisite::kRolloutFile) || site::has(folder, site::kRosterFile));
+}
+
+Status apply_membership_options(const Context& context, WatchArguments& arguments) {
+  const SitesArguments& sites = arguments.sites;
+  if (arguments.site.empty() && !(sites.identity + sites.join).empty()) CLI::refuse("--site", "--identity and --join need it");
+  if (sites.join.empty() && !sites.token_file.empty()) CLI::refuse("--token-file", "it needs --join");
+  TIDELINE_CHECK_OK(settle_identity(context, arguments.sites, arguments.site));
+  if (!arguments.site.empty() && site::is_site(arguments.site) && std::erase(arguments.unset, "join") > 0) {
+    TIDELINE_CHECK_OK(leave_site_server(context, arguments.site));
+    arguments.has_acted = true;
+  }
+  if (arguments.sites.join.empty()) return {};
+  // The token works only once.
+  if (!site::is_site(arguments.site) && arguments.sources.empty()) CLI::refuse("SOURCE", "name the cameras of the new site");
+  const bool wants_model = arguments.model.empty() && arguments.config.empty() && arguments.detector_size.empty();
+  TIDELINE_TRY(const multisite::HeldVersion held, join_site_to_server(context, arguments.sites, arguments.site, wants_model));
+  if (!held.id.empty()) std::tie(arguments.model, arguments.config) = std::pair(held.file, held.config);
+  arguments.has_acted = true;
+  return {};
+}
+
+Status apply_rollout_options(const Context& context, WatchArguments& arguments) {
+  const bool is_for_sites = !arguments.site.empty() && is_server(arguments.site) && arguments.sources.empty();
+  if (!is_for_sites && arguments.sites.is_about_rollout())
+    CLI::refuse("--site", "--first, --trial and --confirm need the folder of a server, and no source");
+  if (!is_for_sites ||
+      (!may_hold_model(arguments.model) && !arguments.model.starts_with("hf:") && !arguments.sites.is_about_rollout()))
+    return {};
+  refuse_task_options(arguments);
+  watch::Site site{.config = absolute_path_of(std::exchange(arguments.config, ""))};
+  if (!arguments.model.empty()) TIDELINE_CHECK_OK(set_first_model(context, std::exchange(arguments.model, ""), site));
+  TIDELINE_TRY(arguments.has_acted, roll_out(context, arguments.sites, arguments.site, {site.model, site.config},
+                                             [&] { return inferred_config(context, site, ""); }));
+  return {};
+}
+
+Status start_new_server(Context& context, const WatchArguments& arguments) {
+  refuse_task_options(arguments);
+  if (!arguments.unset.empty() || context.credentials) CLI::refuse("--site", "a new server takes neither --unset nor --trust");
+  TIDELINE_TRY(watch::Site site, read_watch_arguments(arguments));
+  TIDELINE_CHECK_OK(set_first_model(context, arguments.model, site));
+  TIDELINE_CHECK_OK(watch::check_unused(arguments.site, site));
+  site.node = server_node_name(arguments.site);
+  site.pace.deadline = std::chrono::seconds(1);
+  if (site.config.empty()) {
+    TIDELINE_TRY(site.files[watch::kConfigFile], inferred_config(context, site, ""));
+  }
+  TIDELINE_CHECK_OK(authority::make_private_folder(arguments.site));
+  TIDELINE_CHECK_OK(roll_out(context, {}, arguments.site, {site.model, site.config},
+                             [&] { return Result<std::string>(site.files.at(watch::kConfigFile)); }));
+  TIDELINE_TRY(const TempFolder draft, TempFolder::make("tideline-watch"));
+  TIDELINE_CHECK_OK(save_with_dashboard(context, arguments, site, draft.path()));
+  print_note(context,
+             fmt::format("without a source it is a server; to add a site: tideline fleet invite {} NAME --gateway --listen "
+                         "ADDRESS_OF_THIS_MACHINE",
+                         suggested_word(arguments.site)));
+  return run_site(context, arguments, nullptr);
+}
+
+Status roll_back(Context& context, const WatchArguments& arguments) {
+  TIDELINE_TRY(auto edit, begin_site_edit(context, arguments.site));
+  TIDELINE_TRY(const multisite::Rollout before, multisite::read_rollout(arguments.site));
   TIDELINE_TRY(const multisite::Rollout next, multisite::returned(before, order_time()));
-  return commit_rollout(context, *edit, next,
-                        fmt::format("the sites return from {} to {}", before.wanted.name, next.wanted.name));
+  TIDELINE_CHECK_OK(
+      commit_rollout(context, *edit, next, fmt::format("the sites return from {} to {}", before.wanted.name, next.wanted.name)));
+  edit.reset();
+  return site::is_running(arguments.site) ? Status() : run_site(context, arguments, nullptr);
 }
 
 }  // namespace tideline::app

@@ -24,6 +24,7 @@
 #include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/second_task.h"
 #include "planning/fleet/task_zones.h"
+#include "planning/task/options.h"
 #include "runtime/sinks/destination.h"
 #include "runtime/sinks/site_id.h"
 
@@ -383,8 +384,9 @@ class SiteEditor {
   }
 
   Status put_tasks() {
-    const bool changes_tasks =
-        names_model_ || !site_.sources.empty() || !site_.task.texts.empty() || site_.tolerance > 0 || !site_.classes.empty();
+    const auto is_of_tasks = [](const auto& given) { return given.first->feature != Feature::kDevice; };
+    const bool changes_tasks = names_model_ || !site_.sources.empty() || std::ranges::any_of(site_.task.texts, is_of_tasks) ||
+                               site_.tolerance > 0 || !site_.classes.empty();
     for (std::size_t i = 0; changes_tasks && i < selected_.size(); ++i) TIDELINE_CHECK_OK(change_task(selected_[i]));
     for (const Source& source : site_.sources)
       if (stored_.task(source.task) == nullptr) TIDELINE_CHECK_OK(add_task(source));
