@@ -34,6 +34,7 @@ void print_site_table(const nlohmann::ordered_json& sites) {
                {"last contact", "", Table::kLeft},
                {"program", "", Table::kLeft},
                {"model", "", Table::kLeft},
+               {"model_hash", "", Table::kLeft},
                {"cameras", ""},
                {"alarms", ""},
                {"this month", ""}});
@@ -41,7 +42,7 @@ void print_site_table(const nlohmann::ordered_json& sites) {
     const auto count = [&](const char* key) { return row.value(key, std::uint64_t{0}); };
     table.add(
         {row.value("name", ""), row.value("state", ""), contact_text(row), row.value("program", ""), version_text(row),
-         fmt::format("{} of {}", count("cameras_up"), count("cameras")), count("alarms"),
+         row.value("model_hash", ""), fmt::format("{} of {}", count("cameras_up"), count("cameras")), count("alarms"),
          format_bytes(count("month_bytes")) + (count("budget_bytes") > 0 ? " of " + format_bytes(count("budget_bytes")) : "")});
   }
   fmt::print("\n{}", table.text());
@@ -108,12 +109,11 @@ std::future<std::string> SiteRoles::complete_status(std::future<std::string> rep
   if (name_.empty()) return reply;
   Result<std::string> status = fleet::parse_answer(reply.get());
   if (status) {
-    nlohmann::json keys = server_ ? server_->overview() : nlohmann::json::object();
+    auto keys = nlohmann::ordered_json::parse(*status);
     keys["site"] = name_;
+    if (server_) keys.update(nlohmann::ordered_json(server_->overview()));
     if (const auto follower = follower_.lock()) keys["server"] = follower->status();
-    // Both are objects with keys.
-    status->back() = ',';
-    *status += keys.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace).substr(1);
+    *status = keys.dump(-1, ' ', true, nlohmann::json::error_handler_t::replace);
   }
   std::promise<std::string> completed;
   completed.set_value(fleet::write_answer(status));
