@@ -267,6 +267,9 @@ Result<Deployment> open_deployment(const TaskSpec& spec, const TaskCaller& calle
   state->signature.image_input = state->of_caller.position(state->signature.image_input);
   for (const std::string& note : state->hosted->model().notes()) noting.note(note);
   note_unused(task, noting);
+  if (const FirstStageOption* const stage = task.first_stage(); stage != nullptr && stage->has_threshold())
+    noting.note(fmt::format("{} answers first, in this process, and passes on about {:.0f} % of the inputs", stage->variant,
+                            100 * stage->passed));
   state->notes = std::move(notes);
   if (hosting.loss_check) state->budgeted = std::make_shared<BudgetedRun>(task, std::move(state->hosted), std::move(hosting));
   return Deployment(std::move(state));

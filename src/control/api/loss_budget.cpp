@@ -215,7 +215,7 @@ void use_loss_budget(const BudgetOffer& offer, LoadedModel& loaded, PlanChoice& 
   for (const LossyOption& option : lossy.options) {
     if (!option.is_within_budget || is_image_codec(option.codec)) continue;
     const std::string file = variant_file(lossy.folder, option);
-    loaded.variants.push_back({option.variant, file, *loaded.accuracy - (1 - option.agreement), offer.variants.at(file)});
+    loaded.variants.push_back({option.variant, file, *loaded.accuracy - planned_loss(option.agreement), offer.variants.at(file)});
   }
   std::ranges::stable_sort(loaded.variants, std::greater<>(), &LoadedVariant::accuracy);
   std::optional<double>& limit = choice.question.limits.by[static_cast<std::size_t>(Objective::kAccuracy)];

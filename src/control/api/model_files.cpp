@@ -67,7 +67,10 @@ class Collecting {
     }
     if (!arguments_.config.empty()) {
       // With what the hub's files state, which the node does not get.
-      TIDELINE_TRY(Configured configured, configure(arguments_));
+      ModelArguments of_original = arguments_;
+      // The text is the same, and does not list the variants of a budget.
+      of_original.variant.clear();
+      TIDELINE_TRY(Configured configured, configure(of_original));
       add(FileKind::kConfig, "", std::move(configured.text));
     }
     TIDELINE_TRY(constants_, constant_inputs(arguments_));

@@ -273,6 +273,7 @@ void take(PlanResult result, PlanAnswer& answer) {
 // The plan, those of a trade-off, or why there is none.
 Status plan_into(PlanAnswer& answer, const PlanChoice& choice, std::optional<Plan> given, LoadedModel* loaded,
                  const CancelToken& cancel) {
+  answer.max_loss = choice.max_loss;
   if (given) {
     answer.plan = std::move(*given);
     return estimate_given(answer);

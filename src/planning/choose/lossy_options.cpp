@@ -16,7 +16,7 @@ namespace {
 // `variant_loss` is already in the profile's accuracy.
 CodecProfile profile_of_option(const LossyOption& option, const Profile& profile, double time_factor, double variant_loss) {
   const std::size_t cuts = profile.cuts.size();
-  const double loss = std::max(0.0, 1 - option.agreement - variant_loss);
+  const double loss = std::max(0.0, planned_loss(option.agreement) - variant_loss);
   std::vector<double> errors(cuts, std::numeric_limits<double>::infinity());
   errors[option.cut] = loss;
   CodecProfile codec{option.codec, {},     std::vector<Millis>(cuts), std::vector<Millis>(cuts), errors,

@@ -74,6 +74,12 @@ struct LossyOptions {
   bool operator==(const LossyOptions&) const = default;
 };
 
+// What plans count for an option with that agreement. No sample shows that one is exact, and a cascade's second stage must be.
+constexpr double planned_loss(double agreement) {
+  constexpr double kLossMin = 1e-4;
+  return 1 - agreement > kLossMin ? 1 - agreement : kLossMin;
+}
+
 // Replaces the lossy codecs of a profile and its variants, which know one sample only, by the options within the budget.
 void use_lossy_options(const LossyOptions& lossy, Profile& profile);
 

@@ -57,6 +57,7 @@ struct PlanAnswer : Candidate {
   std::optional<TileOffer> tiles = {};
   std::optional<Candidate> best_cuts = {};
   std::optional<CascadePlan> cascade = {};
+  std::optional<double> max_loss = {};  // of the choice
 
   bool is_of_table() const { return !table.devices.empty(); }
   bool splits() const { return plan.segments.size() > 1; }

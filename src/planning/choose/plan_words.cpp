@@ -102,7 +102,10 @@ std::string verdict_within(const PlanAnswer& answer) {
   if (answer.plan.exit)
     text += fmt::format("\nRequests take the early exit {}: accuracy {:.3g}, against {:.3g} for the whole model.",
                         *answer.plan.exit, answer.estimate.accuracy, answer.profile().accuracy);
-  if (!answer.plan.variant.empty())
+  if (!answer.plan.variant.empty() && answer.max_loss)
+    text += fmt::format("\nRequests run the variant {}, for which the sample confirms an agreement of at least {:.4g} %.",
+                        answer.plan.variant, 100 * (1 - *answer.max_loss));
+  else if (!answer.plan.variant.empty())
     text += fmt::format("\nRequests run the variant {}: accuracy {:.4g}, against {:.4g} for the full model.", answer.plan.variant,
                         answer.estimate.accuracy, answer.profile().accuracy);
   return text;

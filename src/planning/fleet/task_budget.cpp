@@ -30,7 +30,7 @@ void give_lossy_options(Fleet& fleet, FleetTask& task, LossyOptions lossy) {
     option.variant = scene_variant_name(option);
     // Tasks of one camera share it.
     if (is_image_codec(option.codec) || with_variant(fleet, task, option.variant).model != task.model) continue;
-    add_variant(fleet, task.model, option.variant, variant_file(lossy.folder, option), accuracy - (1 - option.agreement));
+    add_variant(fleet, task.model, option.variant, variant_file(lossy.folder, option), accuracy - planned_loss(option.agreement));
     fleet.models.back().is_fitted = true;
   }
   task.lossy = std::move(lossy);
