@@ -296,6 +296,7 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
                                     {"Ist-Zeit", 0},
                                     {"Date (DD/MM/YYYY)", 0},
                                     {"Time (CET)", 0},
+                                    {"Date-Time (CEST/CET)", 0},
                                     {"Time (+02:00)", -1},
                                     {"Time (America/New_York)", 6},
                                     {"Time (Etc/GMT+5)", 6},

@@ -140,7 +140,8 @@ std::string zone_in_name(std::string_view name) {
     if (is_bracketed && unclear.empty() && !is_plain_bracket(rest)) unclear = rest;
     if (at > 0 && rest.size() == word.size() && is_among(rest, kShortZoneWords)) return rest;
     // In front of other words, "Ist" and "est" mean something else.
-    if (is_among(word, kZoneWords) && (at > 0 || word.size() > 4 || is_zone_name(text.substr(0, end)))) return word;
+    if (is_among(word, kZoneWords) && (at > 0 || word.size() > 4 || is_zone_name(text.substr(0, end))))
+      return text[end] == '/' ? rest : word;
     const std::size_t found = std::min(word.find("utc"), word.find("gmt"));
     if (found == std::string::npos || word.starts_with("outc")) continue;
     // No word ends in "utc", but abbreviations such as "mgmt" end in "gmt".
@@ -216,9 +217,10 @@ Result<std::optional<Moments>> TimeZones::moments_of(const TimeCell& cell, doubl
   }
   if (!stated_.empty() || of_name.empty() || (zone && (is_full_name(of_name) || offset_minutes(of_name))))
     return moments_in(zone, ms, !cell.has_time_of_day, "");
-  // Only in its own season: "CET" over times in summer may or may not include summer time.
+  // Only in its own season: "CET" over times in summer may or may not include summer time. "CET/CEST" is clear.
+  const std::vector<std::string> abbreviations = words_in(lower_case(of_name), "/");
   if (const auto local = moments_in(std::nullopt, ms, !cell.has_time_of_day, "");
-      local && lower_case(of_name) == lower_case(offset_at(std::nullopt, local->second_ms).second))
+      local && std::ranges::count(abbreviations, lower_case(offset_at(std::nullopt, local->second_ms).second)) > 0)
     return local;
   return Error{ErrorCode::kInvalidArgument,
                fmt::format("the zone '{}' in the time's name is unclear: set `time_zone` to a name such as Europe/Prague, an "
