@@ -169,6 +169,28 @@ class Nodes(Budgeted):
         self.nodes["server"].close()
         self.assert_cascade_keeps_budget()
 
+    def test_a_variant_that_agrees_on_the_whole_sample_is_no_second_stage(self):
+        save_model(self.folder / "net.onnx", [("Relu", "x", "g"), ("MatMul", "g b", "logits")],
+                   ("x", TensorProto.FLOAT, ["batch", WIDTH]), ("logits", TensorProto.FLOAT, ["batch", 100]),
+                   {"b": numpy.eye(WIDTH, 100) + self.random.normal(size=(WIDTH, 100)) / 100})
+        self.sample = lambda: numpy.float32(numpy.eye(1, WIDTH, self.random.integers(100)) + self.random.random((1, WIDTH)) / 10)
+        write_json(self.folder / "net.yaml", {"output": {"steps": ["softmax"]}})
+        self.write_samples()
+        write_json(self.folder / "site.yaml", {
+            "version": 2, "links": [{"from": "gateway", "to": "server", "bandwidth": "10Mbit/s", "rtt": "1ms"}],
+            "nodes": [{"name": name, "tier": tier, "slowdown": slowdown, "address": self.new_node(name).start().address}
+                      for name, tier, slowdown in (("gateway", "edge", 1000), ("server", "cloud", 1))]})
+        done = self.tideline("plan net.onnx --config net.yaml --input samples --cluster site.yaml --max-loss 3% --profile-time 20ms "
+                             "-o json")
+        self.assertNotIn("profiling this host", done.stderr)
+        options = {option["option"]: option["agreement"] for option in done.json()["options"]}
+        self.assertTrue(any(", then" in name for name in options), options)
+        variants = [name for name in options if "int8:" in name]
+        self.assertTrue(variants, options)
+        for name in variants:
+            self.assertNotIn(", then", name)
+            self.assertLess(options[name], 1)
+
     def test_a_slow_gateway_offloads_everything(self):
         self.write_site(gateway_ms=1000)
         planned = self.plan()
