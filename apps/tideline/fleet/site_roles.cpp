@@ -89,8 +89,8 @@ Result<SiteRoles> SiteRoles::open(const site::Host& host, fleet::CoordinatorSetu
 
 Result<std::shared_ptr<void>> SiteRoles::follow_server(const fleet::Coordinator& coordinator, fleet::Reloader& reloader) {
   if (!checks_) return std::shared_ptr<void>();
-  const auto reload = [&reloader, file = fleet_file_](const std::string& stage) {
-    return reloader.reload({.command = fleet::ControlCommand::kReload, .file = file, .stage = stage});
+  const auto reload = [&reloader, file = fleet_file_](const std::string& stage, const std::vector<std::string>& tasks) {
+    return reloader.reload({.command = fleet::ControlCommand::kReload, .file = file, .stage = stage, .tasks = tasks});
   };
   TIDELINE_TRY(const std::shared_ptr<multisite::Follower> follower,
                multisite::Follower::start(folder_, coordinator, checks_, reload));

@@ -37,6 +37,15 @@ Membership with_failure(Membership failed, const Order& order, const std::string
   return failed;
 }
 
+// The check of an edit asks the server only for such tasks. The others must keep their deadlines alone, as they have done.
+std::vector<std::string> offloading_tasks(const fleet::FleetView& view, const Membership& membership) {
+  std::vector<std::string> names;
+  for (const fleet::TaskView& task : view.tasks)
+    if (task.model == membership.entry && std::ranges::count(task.nodes, membership.uplink.node) > 0)
+      names.push_back(task.task.name);
+  return names;
+}
+
 }  // namespace
 
 Follower::Follower(std::string folder, const fleet::Coordinator& coordinator, std::shared_ptr<SpotChecks> checks, Reload reload)
@@ -156,8 +165,8 @@ void Follower::run() {
     });
 }
 
-Status Follower::reload(const std::string& stage) {
-  std::future<std::string> reply = reload_(stage);
+Status Follower::reload(const std::string& stage, const std::vector<std::string>& tasks) {
+  std::future<std::string> reply = reload_(stage, tasks);
   while (reply.wait_for(kFollowPeriod) != std::future_status::ready)
     if (stop_.cancelled()) return Error{ErrorCode::kCancelled, "interrupted"};
   TIDELINE_CHECK_OK(fleet::parse_answer(reply.get()));
@@ -270,7 +279,7 @@ Status Follower::switch_to(const Order& order) {
     // It is stored as a trial also for a return, so that a version which does not load is left after any crash.
     next.phase = Phase::kTrial;
     TIDELINE_CHECK_OK(stage_switch(*edit, next));
-    const Status loaded = reload(edit->stage());
+    const Status loaded = reload(edit->stage(), offloading_tasks(*coordinator_.view(), next));
     if (!edit->withdraw()) {
       TIDELINE_CHECK_OK(site::FolderEdit::recover(folder_));
       own_ = next;
@@ -331,10 +340,14 @@ Status Follower::judge() {
     job.classes[task.task.name].assign(task.task.classes.begin(), task.task.classes.end());
   }
   const bool is_compared = !own_.order.is_confirmed && input_of_config(job.config) == "images";
-  if (!is_compared)
+  if (!is_compared) {
     checks_->stop();
-  else if (std::exchange(checked_hash_, job.hash) != job.hash)
+  } else if (const std::string checked = std::exchange(checked_hash_, job.hash); checked != job.hash) {
+    // After an edit, such as a higher threshold, both versions are compared anew with it.
+    (void)carry_edits_back(folder_, own_.current, own_.previous);
+    if (!checked.empty()) trial_.emplace(own_.before, Millis(own_.order.trial_ms), now);
     checks_->start(job);
+  }
   const SpotChecks::Findings findings = checks_->take();
   for (const SpotCheck& check : findings.checks) trial_->see(check);
   Verdict verdict = trial_->step(service_of(*view, own_.entry, false), is_compared && findings.has_objects, now);

@@ -22,8 +22,9 @@ namespace tideline::multisite {
 
 class Follower final : private authority::Reporter {
  public:
-  // Reloads the site, and first checks and commits that stage if there is one. The future has the reply of control.h.
-  using Reload = std::function<std::future<std::string>(const std::string& stage)>;
+  // Reloads the site, and first checks and commits that stage if there is one, with `tasks` fitted to the machines. The future
+  // has the reply of control.h.
+  using Reload = std::function<std::future<std::string>(const std::string& stage, const std::vector<std::string>& tasks)>;
 
   // `checks` is the watcher of `coordinator`, which must outlive the follower.
   static Result<std::unique_ptr<Follower>> start(const std::string& folder, const fleet::Coordinator& coordinator,
@@ -50,7 +51,7 @@ class Follower final : private authority::Reporter {
   Status judge();
   Status return_to_previous(Membership next);
   Result<HeldVersion> fetch(const HeldVersion& held);
-  Status reload(const std::string& stage);
+  Status reload(const std::string& stage, const std::vector<std::string>& tasks = {});
   Status settle(Membership next);
   void show(std::uint64_t order, Phase phase, const std::string& note);
   void tell(std::string line);
