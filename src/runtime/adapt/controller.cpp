@@ -30,7 +30,7 @@ constexpr Millis kRoundTripSlack{5};
 constexpr Millis kProbeTimeout{2000};
 // An echo may wait in the queue of a slow link. Heartbeats end it earlier if the node is dead or frozen.
 constexpr Millis kQueuedProbeTimeout{8000};
-// The long-run budget for measuring an unused link, which may be metered: 0.26 GB a month. Each measurement also has empty
+// The long-run budget for measuring a link, which may be metered: 0.26 GB a month. Each measurement also has empty
 // echoes, headers and acknowledgements.
 constexpr double kIdleLinkBytesPerS = 100;
 constexpr double kMeasurementOverheadBytes = 2000;
@@ -465,13 +465,21 @@ class Step {
     Millis probes{0};
     Millis measurements{0};
   };
-  // Unused links back off to their budget; at once, if no result could change the plan.
+  bool is_slow(std::uint32_t link) const {
+    return state_.conditions.links[link].bandwidth < 1 / kSlow ||
+           state_.conditions.links[link].rtt > kSlow * state_.cluster.links[link].rtt + kRoundTripSlack;
+  }
+
+  // Measurements back off to their budget; at once, if no result could change the plan. Requests show when a link that they use
+  // becomes slow.
   Rest rest_of(std::uint32_t index, const Outlook& in_use) {
     const Resource& link = state_.links[index];
-    if (!state_.active || !link.is_up || !link.is_probed || std::ranges::binary_search(in_use.links, index)) return {};
+    if (!state_.active || !link.is_up || !link.is_probed) return {};
+    const bool is_used = std::ranges::binary_search(in_use.links, index);
+    if (is_used && is_slow(index) && waits_for_links()) return {};
     const Millis budgeted(1e3 * (link.measured_bytes + kMeasurementOverheadBytes) / kIdleLinkBytesPerS);
-    const Millis rest = wants_links(in_use) ? std::min(back_off(), budgeted) : budgeted;
-    return {std::min(rest, intervals(kProbePeriodMax)), rest};
+    const Millis rest = (is_used ? is_slow(index) : wants_links(in_use)) ? std::min(back_off(), budgeted) : budgeted;
+    return {is_used ? Millis(0) : std::min(rest, intervals(kProbePeriodMax)), rest};
   }
 
   void probe() {
@@ -495,11 +503,9 @@ class Step {
       // A slow request is probably crossing it: echoes would measure what that one leaves, and wait behind it.
       const bool is_busy = is_used(i) && now_ - link.sampled_at <= intervals(kProbePeriodMax) + 2 * in_use.latency;
       // Echoes over a fast link are many bytes, and only one that holds a better plan back has to be seen to recover soon.
-      const bool is_slow = state_.conditions.links[i].bandwidth < 1 / kSlow ||
-                           state_.conditions.links[i].rtt > kSlow * state_.cluster.links[i].rtt + kRoundTripSlack;
       action.measures =
           !is_busy && now_ - link.measured_at >= rest_of(i, in_use).measurements &&
-          (now_ - link.measured_at >= intervals(kProbePeriodMax) || (is_slow && (!is_used(i) || waits_for_links())));
+          (now_ - link.measured_at >= intervals(kProbePeriodMax) || (is_slow(i) && (!is_used(i) || waits_for_links())));
       // Plans return to a link at the speed that it has now.
       action.measures = action.measures || !link.is_up;
       if (action.measures) link.measured_at = now_;

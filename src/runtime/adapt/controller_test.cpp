@@ -146,6 +146,15 @@ TEST_F(Controller, AnUnusedLinkBacksOffToItsBudgetAndIsStillTakenBack) {
   EXPECT_EQ(active_, kRemote);
 }
 
+TEST_F(Controller, TheLinkOfAnIdleServiceKeepsThatBudgetToo) {
+  run_for(std::chrono::minutes(1));
+  ASSERT_EQ(active_, kRemote);
+  has_samples_ = false;
+  measurements_ = 0;
+  run_for(std::chrono::hours(1));
+  EXPECT_LE(measurements_ * kMeasurementBytes, 100 * 3600);
+}
+
 TEST_F(Controller, ACallerThatLosesRequestsReturnsAtOnceAfterALongSlowdown) {
   for (double* const cause : {&slowdown_, &bandwidth_}) {
     *cause = cause == &slowdown_ ? 50 : 0.02;
