@@ -322,15 +322,6 @@ std::optional<Millis> Deployment::predicted_period() const {
   return Millis(state_->chosen.estimate.bill.period_ms());
 }
 
-Bytes Deployment::activation_bytes(const std::vector<Tensor>& inputs) const {
-  const Chain& chain = state_->loaded.chain;
-  if (!state_->task->spec.cluster.empty() || chain.input_cut() > 0 || chain.blocks.empty() || chain.cuts[0].bytes == 0) return 0;
-  double given = 0;
-  for (const Tensor& input : inputs) given += static_cast<double>(input.data.size());
-  const Bytes of_sample = std::ranges::max_element(chain.blocks, {}, &Block::activation_bytes)->activation_bytes;
-  return static_cast<Bytes>(static_cast<double>(of_sample) * given / static_cast<double>(chain.cuts[0].bytes));
-}
-
 void Deployment::note_lost_request() const {
   if (const auto adaptive = state_->adaptive()) adaptive->note_loss();
 }

@@ -158,8 +158,6 @@ class Deployment {
   std::string active_route() const;
   std::optional<Millis> predicted() const;         // the latency of a request; nothing without profiles
   std::optional<Millis> predicted_period() const;  // between two results of a saturated route; likewise
-  // The memory that a run of these tensors takes in this process, in proportion to the sample's. 0 on a cluster, and for files.
-  Bytes activation_bytes(const std::vector<Tensor>& inputs) const;
   // The caller has given up a request for lack of capacity. With `adapt`, routes that it has left are then tried again at once.
   void note_lost_request() const;
   // With DeploymentOptions::adapt: the latest changes of the plan, and the number of requests that were sent again.

@@ -13,8 +13,6 @@
 #include "core/base/refusals.h"
 #include "core/base/text.h"
 #include "core/image/image.h"
-#include "core/platform/host.h"
-#include "core/platform/memory_claim.h"
 #include "core/tensor/strings.h"
 #include "models/load/block_names.h"
 #include "models/load/config_lookup.h"
@@ -55,15 +53,6 @@ RouteForecast::Outcome outcome_of(const Result<http::Response>& response) {
   if (response) return kResult;
   const ErrorCode code = response.error().code;
   return code == ErrorCode::kDeadlineExceeded || code == ErrorCode::kCancelled ? kUnfinished : kUnmeasured;
-}
-
-// The estimate is rough. So a large run is not refused by it, but runs alone, and leaves room for other models' pictures.
-Result<MemoryClaim> claim_for_run(Bytes activations) {
-  Result<MemoryClaim> claim = activations > 0 ? claim_memory(std::min(activations, memory_share_bytes() / 3)) : MemoryClaim();
-  if (claim) return claim;
-  Error error = std::move(claim).error();
-  error.message.insert(0, "the request ");
-  return error;
 }
 
 bool has_media_type(const http::Request& request, std::string_view prefix) {
@@ -427,7 +416,6 @@ Result<http::Response> ServedModel::run(const Loaded& loaded, kserve::InferReque
     inputs[*sound].spec.dtype = DType::kUint8;
     inputs[*sound].spec.shape = {static_cast<std::int64_t>(inputs[*sound].data.size())};
   }
-  TIDELINE_TRY(const MemoryClaim claim, claim_for_run(deployment.activation_bytes(inputs)));
   const Millis timeout = std::min(request_timeout_of(options_.task), request.timeout.value_or(Millis::max()));
   const Millis left = timeout - (std::chrono::steady_clock::now() - arrived);
   if (left.count() <= 0) return Error{ErrorCode::kDeadlineExceeded, "the request timed out before it could run"};

@@ -4,9 +4,13 @@
 #include <bit>
 #include <cstdint>
 #include <cstring>
+#include <fstream>
 #include <memory>
 #include <new>
 
+#include <unistd.h>
+
+#include "core/platform/heap.h"
 #include "core/platform/memory_ceiling.h"
 
 namespace tideline::ort {
@@ -36,6 +40,18 @@ namespace {
 constexpr std::size_t kSmallestPower = 9;
 constexpr std::size_t kSmallest = std::size_t{1} << kSmallestPower;
 constexpr std::size_t kUncounted = ~std::size_t{0};
+// Smaller blocks are not worth a look at the process's memory.
+constexpr std::size_t kHostCheckedMin = 1 << 20;
+// A block must leave so many times its size free, up to a quarter of the host's memory. So large runs leave room for small ones,
+// for pictures, and for loading a model.
+constexpr Bytes kSpareBlocks = 8;
+
+// The kernel can drop mapped files, such as weights, but kills a process for these.
+Bytes anonymous_bytes() {
+  Bytes mapped = 0, resident = 0, of_files = 0;
+  std::ifstream("/proc/self/statm") >> mapped >> resident >> of_files;
+  return (resident - of_files) * static_cast<Bytes>(::sysconf(_SC_PAGESIZE));
+}
 
 // Of up to `bytes`: 512, then eight sizes for each power of two.
 constexpr std::size_t class_of(std::size_t bytes) {
@@ -53,8 +69,11 @@ static_assert(size_of(class_of(602112)) >= 602112 && size_of(class_of(602112)) <
 
 }  // namespace
 
-Arena::Arena(std::shared_ptr<MemoryBudget> budget)
-    : OrtAllocator{}, about_(Ort::MemoryInfo::CreateCpu(OrtDeviceAllocator, OrtMemTypeDefault)), budget_(std::move(budget)) {
+Arena::Arena(std::shared_ptr<MemoryBudget> budget, Bytes host_bytes)
+    : OrtAllocator{},
+      about_(Ort::MemoryInfo::CreateCpu(OrtDeviceAllocator, OrtMemTypeDefault)),
+      budget_(std::move(budget)),
+      host_bytes_(host_bytes) {
   version = ORT_API_VERSION;
   Alloc = [](OrtAllocator* self, std::size_t bytes) { return static_cast<Arena*>(self)->take(bytes); };
   Free = [](OrtAllocator* self, void* bytes) { static_cast<Arena*>(self)->give_back(bytes); };
@@ -74,6 +93,25 @@ void Arena::check_ceiling(std::size_t bytes) {
   if (!fits_memory_ceiling(bytes)) throw std::bad_alloc();
 }
 
+Arena::Block* Arena::create_counted(std::size_t size, std::size_t size_class) {
+  // A ceiling is the user's own limit, and has been checked.
+  const bool is_checked = host_bytes_ > 0 && size >= kHostCheckedMin && memory_ceiling() == 0;
+  std::unique_lock growing(growth_, std::defer_lock);
+  if (is_checked) {
+    growing.lock();
+    const auto fits = [&] { return anonymous_bytes() + size + std::min(kSpareBlocks * size, host_bytes_ / 4) <= host_bytes_; };
+    if (!fits()) {
+      trim();
+      trim_heap();
+      if (!fits()) return nullptr;
+    }
+  }
+  Block* const block = Block::create(size, size_class);
+  // Both checks count only pages that have been written.
+  if (block != nullptr && (is_checked || memory_ceiling() > 0)) std::memset(block->data(), 0, size_of(size_class));
+  return block;
+}
+
 void* Arena::take(std::size_t bytes) {
   if (bytes == 0) return nullptr;
   const std::size_t size_class = class_of(bytes);
@@ -90,13 +128,11 @@ void* Arena::take(std::size_t bytes) {
   }
   check_ceiling(size);
   if (!budget_->take(size)) throw std::bad_alloc();
-  Block* const block = Block::create(size, size_class);
+  Block* const block = create_counted(size, size_class);
   if (block == nullptr) {
     budget_->give_back(size);
     throw std::bad_alloc();
   }
-  // The ceiling counts only pages that have been written.
-  if (memory_ceiling() > 0) std::memset(block->data(), 0, size_of(size_class));
   const std::lock_guard lock(mutex_);
   used_bytes_ += size;
   used_most_ = std::max(used_most_, used_bytes_);

@@ -9,13 +9,15 @@
 #include <mutex>
 
 #include "core/base/memory_budget.h"
+#include "core/platform/host.h"
 #include "models/engine/onnxruntime/ort.h"
 
 namespace tideline::ort {
 
 class Arena final : public OrtAllocator {
  public:
-  explicit Arena(std::shared_ptr<MemoryBudget> budget);
+  // `host_bytes`: the memory of the machine or container, which the budget shares with weights and requests. 0: unknown.
+  explicit Arena(std::shared_ptr<MemoryBudget> budget, Bytes host_bytes = host_memory_bytes());
   // REQUIRES: nothing of it is in use.
   ~Arena();
   Arena(const Arena&) = delete;
@@ -35,9 +37,13 @@ class Arena final : public OrtAllocator {
   void* take_uncounted(std::size_t bytes);
   void check_ceiling(std::size_t bytes);
   void give_back(void* bytes);
+  // Null if the host has no room.
+  Block* create_counted(std::size_t size, std::size_t size_class);
 
   const Ort::MemoryInfo about_;
   const std::shared_ptr<MemoryBudget> budget_;
+  const Bytes host_bytes_;
+  std::mutex growth_;  // held from the look at the host until the new block is resident
   std::mutex mutex_;
   // Guarded by mutex_:
   std::array<Block*, kClasses> idle_{};  // lists, by size

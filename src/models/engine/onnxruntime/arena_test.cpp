@@ -27,6 +27,21 @@ TEST(Arena, AlignsCountedAndUncountedBlocks) {
   EXPECT_EQ(arena.budget()->taken(), 0U);
 }
 
+TEST(Arena, LeavesRoomOnAHostWhoseMemoryItsBudgetExceeds) {
+  constexpr std::size_t kLarge = 16 * kBlockBytes;
+  const Bytes host = resident_bytes() + (5 * kLarge);
+  Arena arena(std::make_shared<MemoryBudget>(4 * host), host);
+  std::vector<void*> taken;
+  const auto fill = [&] {
+    while (true) taken.push_back(arena.Alloc(&arena, kLarge));
+  };
+  EXPECT_THROW(fill(), std::bad_alloc);
+  EXPECT_GE(taken.size(), 2U);
+  EXPECT_LT(taken.size() * kLarge, host);
+  taken.push_back(arena.Alloc(&arena, kBlockBytes / 4));
+  for (void* const data : taken) arena.Free(&arena, data);
+}
+
 TEST(Arena, TheHeapDoesNotGrowWhenBlocksAlternateWithSmallAllocations) {
   // Afterwards, blocks of this size come from the heap.
   { const SeparateAllocations loading; }
