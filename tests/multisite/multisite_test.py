@@ -5,6 +5,7 @@ import shutil
 import signal
 import unittest
 
+import onnx
 from harness import Case, frozen_costs
 from shops import Shops, write_model
 
@@ -80,6 +81,30 @@ class Rollout(Case):
         self.assertEqual(shops.status("east")["links"], [])
         self.assertFalse((self.folder / "east/trust/uplink").exists())
         self.assertFalse(history.exists() and history.read_bytes() == b"of north")
+
+
+class SlowShop(Case):
+    def test_a_shop_that_needs_its_server_loads_another_graph(self):
+        self.enterContext(frozen_costs())
+        self.use_folder()
+        write_model(self.folder / "v1.onnx")
+        model = onnx.load(self.folder / "v1.onnx")
+        model.graph.node[-1].output[0] = "inner"
+        model.graph.node.append(onnx.helper.make_node("Identity", ["inner"], [model.graph.output[0].name]))
+        onnx.save(model, self.folder / "v2.onnx")
+        shops = Shops(self)
+        shops.start_server("v1.onnx", "--dashboard", "off")
+        shops.join("north", "--report-period", "1s")
+        shops.wait_until_all_run("v1")
+        shops.wait("north lacks the server", lambda: shops.status("north")["links"] and list(self.folder.glob("north/*/*-hq-*")))
+        shops.sites["north"].stop(signal.SIGINT)
+        cluster = self.folder / "north/cluster.yaml"
+        cluster.write_text(cluster.read_text().replace("name: gateway,", "name: gateway, slowdown: 150,"))
+        shops.start("north", "--dashboard", "off")
+        shops.wait("north does not offload", lambda: "hq" in shops.events("north")[-1]["nodes"])
+        shops.watch("v2.onnx", "--trial", "1s")
+        shops.wait("north keeps v1", lambda: len(shops.hashes("north")) > 1 or shops.rollout() == "stopped")
+        self.assertGreater(len(shops.hashes("north")), 1, shops.status("hq")["rollout"])
 
 
 if __name__ == "__main__":
