@@ -161,7 +161,7 @@ std::string zone_in_text(std::string_view text) {
   const std::vector<std::string> words = words_in(std::string(text), " \t,;=()[]\"");
   const bool is_labelled = has_zone_label(text);
   for (std::size_t i = 0; i < words.size(); ++i) {
-    const std::string word = words[i].substr(0, words[i].find_last_not_of(".:") + 1);
+    std::string word = words[i].substr(0, words[i].find_last_not_of(".:") + 1);
     const std::string before = i > 0 ? lower_case(words[i - 1]) : "", next = i + 1 < words.size() ? lower_case(words[i + 1]) : "";
     // The zone of a date, such as that of the export.
     if ((before.contains(':') && before.front() <= '9') || before == "am" || before == "pm" || next.starts_with("offset"))

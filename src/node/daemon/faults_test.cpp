@@ -388,7 +388,8 @@ TEST_F(FaultsTest, AFullLinkIsNotTheEndOfAPeer) {
   ASSERT_TRUE(control.ask<wire::Pong>(1, wire::Ping{}));
   is_full = true;
   std::this_thread::sleep_for(1500ms);
-  EXPECT_TRUE(data.ask<wire::NodeStatus>(1, wire::GetStatus{}));
+  // A session that asks only for the status may stay silent for minutes.
+  EXPECT_TRUE(data.ask<wire::Pong>(1, wire::Ping{}));
   is_full = false;
   EXPECT_TRUE(control.ends());
   EXPECT_TRUE(data.ends());
