@@ -117,8 +117,8 @@ struct SourceClock::State {
   std::size_t numbers = 0;
   std::array<std::size_t, kDigitForms> spelt_dates = {};
   std::string remarked_zone = {};  // in a row of the present text that is no reading, such as a footer
-  // When a local time first differed from another time of its reading by so many steps of zones.
-  std::map<double, double> shifted_at = {};
+  // By the name of another time: by how many steps of zones the latest readings have all differed from it, and since when.
+  std::map<std::string, std::pair<double, double>> shifts = {};
 
   SensorClock& sensor_of(const ReadingArrival& arrival, std::string_view sensor) {
     const std::hash<std::string_view> hash;
@@ -167,12 +167,13 @@ struct SourceClock::State {
     for (const WrittenTime& other : reading.possible_times) {
       const std::optional<double> other_ms = other.name == reading.written->name ? std::nullopt : moment_of(other);
       const double quarters = std::round((other_ms.value_or(utc_ms) - utc_ms) / kZoneStepMs);
-      if (quarters == 0 || std::abs(quarters) * kZoneStepMs > kDayMs ||
-          std::abs(other_ms.value_or(0) - utc_ms - quarters * kZoneStepMs) >= kJitterMs)
-        continue;
-      // A fixed time, such as that of a start, is so far away only once.
-      const auto [first, is_new] = shifted_at.try_emplace(quarters, utc_ms);
-      if (std::abs(utc_ms - first->second) >= 2 * kJitterMs)
+      const bool is_shift = quarters != 0 && std::abs(quarters) * kZoneStepMs <= kDayMs &&
+                            std::abs(other_ms.value_or(0) - utc_ms - quarters * kZoneStepMs) < kJitterMs;
+      if (shifts.size() > 2 * kPossibleTimesMax) shifts.clear();
+      auto& [steps, since_ms] = shifts[other.name];
+      // The time of a start or an upload is so far away only for a moment.
+      if (std::exchange(steps, is_shift ? quarters : 0) != quarters) since_ms = utc_ms;
+      if (is_shift && std::abs(utc_ms - since_ms) >= 2 * kJitterMs)
         return Error{ErrorCode::kInvalidArgument,
                      fmt::format("the times seem to be in another zone than this machine's, because '{0}' differs from them by "
                                  "{1:g} h: set `time: {0}`, or `time_zone` to a name such as Europe/Prague or local",
@@ -325,6 +326,7 @@ Status SourceClock::resolve_all(const Walk& walk, std::string_view name, const R
     TIDELINE_CHECK_OK(chosen(add_to_survey));
   }
   const auto give = [&](const TakeReading& to) -> Status {
+    state.shifts.clear();
     Status resolved;
     const TakeReading each = [&](const Reading& reading) {
       current = reading;

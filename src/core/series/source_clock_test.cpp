@@ -388,6 +388,10 @@ TEST_F(SourceTimes, AnotherTimeOfTheRowMayDisproveLocalTime) {
   EXPECT_THAT(read("1706832000", "1706832900", "epoch").problem, testing::HasSubstr("by 1 h"));
   EXPECT_EQ(read("2024-02-01T23:00Z", "2024-02-01T23:15Z", "stamp").seconds, local);
   EXPECT_EQ(read("2024-02-01T20:00Z", "2024-02-01T20:00Z", "started").seconds, local);
+  const Texts batches{"2024-02-02 00:00,2024-02-01T23:15Z", "2024-02-02 00:15,2024-02-01T23:15Z",
+                      "2024-02-02 00:30,2024-02-01T23:45Z"};
+  EXPECT_EQ(times_of_file(batches, {.fields = {"x"}}, "time,uploaded").seconds,
+            (Seconds{kWinter, kWinter + 900, kWinter + 1800}));
 }
 
 TEST_F(SourceTimes, RowsSortedByLocalTimeDoNotShowTheRepeatedHour) {
