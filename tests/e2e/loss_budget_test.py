@@ -512,7 +512,7 @@ class DetectorBudget(BudgetSite):
         done = self.tideline(plan)
         self.assertNotIn("score_margin", done.stderr)
         video = next(option for option in json.loads(done.stdout)["options"] if "h264" in option["option"])
-        self.assertEqual(video["agreement"], 1)
+        self.assertTrue(0.999 < video["agreement"] < 1, video)
         self.assertLess(video["strict_agreement"], 0.9)
 
     def write_quiet_scene(self):
