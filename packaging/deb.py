@@ -81,8 +81,9 @@ class Build:
         """The packages of the libraries that the binaries in `root` need. `root` is WORK/debian/PACKAGE."""
         binaries = [*root.glob("usr/bin/*"), *root.glob("usr/lib/tideline/*")]
         options = [f"-l{root.parent}/tideline/usr/lib/tideline", "-xtideline"]
-        if self.sysroot:
-            options += [f"-l{self.sysroot}/{folder}" for folder in ("lib/aarch64-linux-gnu", "usr/lib/aarch64-linux-gnu")]
+        # Debian's own folders come first: the loader may prefer the C++ runtime of another compiler, which no package has.
+        triplet = output("dpkg-architecture", f"-a{self.architecture}", "-qDEB_HOST_MULTIARCH").strip()
+        options += [f"-l{self.sysroot or ''}/{folder}/{triplet}" for folder in ("lib", "usr/lib")]
         done = subprocess.run(["dpkg-shlibdeps", "-O", "--warnings=0", *options, *binaries], cwd=root.parent.parent, check=True,
                               stdout=subprocess.PIPE, text=True, env={**os.environ, "DEB_HOST_ARCH": self.architecture})
         return done.stdout.strip().removeprefix("shlibs:Depends=")
