@@ -352,12 +352,16 @@ Result<CsvLayout> find_layout_with_units(Rows rows, const ReadingFormat& format)
 
 std::string zone_in_titles(Rows titles, const CsvLayout& layout) {
   Cells cells;
+  std::string first;
   for (const std::string_view row : titles) {
     (void)split_cells(row, layout.delimiter, cells);
     if (cells == layout.columns) continue;
-    if (std::string zone = zone_in_text(row); !zone.empty()) return zone;
+    std::string zone = zone_in_text(row);
+    // A row of labels may stand above its values.
+    if (zone.contains('/')) return zone;
+    if (first.empty()) first = std::move(zone);
   }
-  return {};
+  return first;
 }
 
 }  // namespace

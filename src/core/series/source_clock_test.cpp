@@ -303,6 +303,9 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
                                     {"Time (Z)", 1},
                                     {"Time +02:00", -1},
                                     {"Time +0200", -1},
+                                    {"time_z", 1},
+                                    {"Timestamp (RTC)", 0},
+                                    {"Fecha (hora local)", 0},
                                     {"Time (ISO 8601)", 0},
                                     {"Zeit (TT.MM.JJJJ hh:mm)", 0},
                                     {"TimeCET", 0},
@@ -368,7 +371,8 @@ TEST_F(SourceTimes, AZoneElsewhereInTheDataMustBeTheMachines) {
         "Times shown in Eastern Time", "Time Zone: -5", "UTC offset (h): 0", "Time zone: (GMT-08:00) Pacific"})
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, title + "\ntime").problem, testing::HasSubstr("set `time_zone`"))
         << title;
-  for (const std::string title : {"Central heating", "Alarm delay: +00:30", "Exported 2024-07-01 10:00 UTC", "UTC offset (h): 1"})
+  for (const std::string title : {"Central heating", "site timezone\nroof Europe/Berlin", "Alarm delay: +00:30",
+                                  "Exported 2024-07-01 10:00 UTC", "UTC offset (h): 1"})
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {}, title + "\ntime").seconds, Seconds{kWinter}) << title;
   EXPECT_THAT(times_of_file({"2024-02-02 00:00", "2024-02-02 00:01", "All times are UTC"}).problem, testing::HasSubstr("'UTC'"));
   EXPECT_THAT(times_of_file({"2024-02-02 00:00,120"}, {.fields = {"x"}}, "time,tz_offset_min").problem,

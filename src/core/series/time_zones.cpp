@@ -28,7 +28,7 @@ constexpr std::string_view kShortZoneWords = " CT ET MT PT ";
 // In brackets behind a time's name. Any other word there may be a zone, in any language.
 constexpr std::string_view kPlainBracketWords =
     " am pm iso rfc format local locale lokal lokalzeit ortszeit begin start end device logger pc system hour hours millis micros"
-    " sec seconds us ";
+    " sec seconds us rtc ntp interval hora heure ora ";
 constexpr std::string_view kPatternLetters = "adfhjmnsty";
 // Without separators.
 constexpr auto kZoneLabels = std::to_array<std::string_view>({"timezone", "zeitzone", "utcoffset", "gmtoffset", "tzoffset"});
@@ -136,7 +136,9 @@ std::string zone_in_name(std::string_view name) {
     if ((text[end] == '/' && is_among(word, kOtherZoneAreas)) ||
         ((text[end] == '/' || text[end] == '_') && is_among(word, kZoneAreas)))
       return rest.substr(0, rest.find(' '));
-    if (at > 0 && word.size() <= 1 && (is_bracketed || rest.size() >= std::strlen("+0100")) && offset_minutes(rest)) return rest;
+    if (at > 0 && word.size() <= 1 && (is_bracketed || word == "z" || rest.size() >= std::strlen("+0100")) &&
+        offset_minutes(rest))
+      return rest;
     if (is_bracketed && unclear.empty() && !is_plain_bracket(rest)) unclear = rest;
     if (at > 0 && rest.size() == word.size() && is_among(rest, kShortZoneWords)) return rest;
     // In front of other words, "Ist" and "est" mean something else.
