@@ -35,14 +35,32 @@ constexpr auto kZoneLabels = std::to_array<std::string_view>({"timezone", "zeitz
 constexpr std::string_view kZoneAreas = " africa america antarctica asia atlantic australia europe ";
 constexpr std::string_view kOtherZoneAreas = " brazil canada etc indian pacific us ";
 
+std::string zone_folder() {
+  const char* const folder = std::getenv("TZDIR");
+  return folder != nullptr && *folder != '\0' ? folder : "/usr/share/zoneinfo";
+}
+
+// "America/New_York" for "new york" or "new_york"; empty for a place that the database lacks.
+std::string zone_of_city(std::string city) {
+  static const std::map<std::string, std::string> zones = [] {
+    std::map<std::string, std::string> found;
+    std::error_code ignored;
+    for (const std::string area : {"Africa/", "America/", "Asia/", "Australia/", "Europe/"})
+      for (const auto& entry : std::filesystem::directory_iterator(zone_folder() + "/" + area, ignored))
+        found[lower_case(entry.path().filename().string())] = area + entry.path().filename().string();
+    return found;
+  }();
+  std::ranges::replace(city, ' ', '_');
+  const auto zone = zones.find(lower_case(city));
+  return zone == zones.end() ? "" : zone->second;
+}
+
 std::optional<cctz::time_zone> load_zone(const std::string& name) {
   if (const auto minutes = offset_minutes(name))
     return is_offset(*minutes) ? std::optional(cctz::fixed_time_zone(std::chrono::minutes(*minutes))) : std::nullopt;
   // A sender chooses the name. The library would open any path, and keeps every name that it was asked for.
-  const char* const folder = std::getenv("TZDIR");
-  const std::string path = fmt::format("{}/{}", folder != nullptr && *folder != '\0' ? folder : "/usr/share/zoneinfo", name);
   std::error_code ignored;
-  if (!is_zone_path(name) || !std::filesystem::is_regular_file(path, ignored)) return std::nullopt;
+  if (!is_zone_path(name) || !std::filesystem::is_regular_file(zone_folder() + "/" + name, ignored)) return std::nullopt;
   cctz::time_zone zone;
   return cctz::load_time_zone(name, &zone) ? std::optional(zone) : std::nullopt;
 }
@@ -80,6 +98,15 @@ std::vector<std::string> words_in(const std::string& text, const char* separator
     words.push_back(text.substr(at, end - at));
   }
   return words;
+}
+
+// The first city of the zone database that it names.
+std::string city_in(const std::string& text) {
+  const std::vector<std::string> words = words_in(text, " \t_,.:;=()[]\"");
+  for (std::size_t i = 0; i < words.size(); ++i)
+    for (const std::string& city : {i + 1 < words.size() ? words[i] + " " + words[i + 1] : "", words[i]})
+      if (!zone_of_city(city).empty()) return city;
+  return {};
 }
 
 bool is_plain_bracket(const std::string& text) {
@@ -156,7 +183,7 @@ std::string zone_in_name(std::string_view name) {
     std::erase_if(behind, [](char each) { return std::string_view(" _)]>").find(each) != std::string_view::npos; });
     return std::string(trim_blanks(behind.empty() || is_time_name(behind) ? text.substr(from, to - from) : text));
   }
-  return unclear;
+  return unclear.empty() ? city_in(text) : unclear;
 }
 
 std::string zone_in_text(std::string_view text) {
@@ -172,7 +199,9 @@ std::string zone_in_text(std::string_view text) {
     if (next.starts_with("time") && is_among(lower_case(word), " standard daylight eastern central mountain pacific "))
       return word + " " + next;
   }
-  return is_labelled && !words.empty() ? words.back() : "";
+  const auto is_time = [](const std::string& word) { return is_among(lower_case(word), " time times timestamps "); };
+  std::string city = is_labelled || std::ranges::any_of(words, is_time) ? city_in(std::string(text)) : "";
+  return city.empty() && is_labelled && !words.empty() ? words.back() : city;
 }
 
 const char* why_no_moment(const TimeCell& cell) {
@@ -188,19 +217,23 @@ const std::optional<cctz::time_zone>& TimeZones::find(const std::string& name) {
   return found_[name] = load_zone(name);
 }
 
+bool TimeZones::is_local(const std::string& zone, double utc_ms) {
+  const auto [offset_ms, abbreviation] = offset_at(std::nullopt, utc_ms);
+  // "CET" over times in summer may or may not include summer time. "CET/CEST" is clear.
+  const std::vector<std::string> words = words_in(lower_case(zone), "/");
+  if (std::ranges::count(words, lower_case(abbreviation)) + std::ranges::count(words, "local") > 0) return true;
+  if (const Result<CellValue> value = NumberReader(0, '.').read(zone);
+      value && std::ranges::any_of(std::array{kHourMs, 6e4, 1e3}, [&](double unit) { return value->number * unit == offset_ms; }))
+    return true;
+  const std::optional<cctz::time_zone>& exact = find(zone.contains('/') || offset_minutes(zone) ? zone : zone_of_city(zone));
+  return exact && offset_at(exact, utc_ms).first == offset_ms;
+}
+
 Status TimeZones::check_local(std::string_view name, std::string_view cell, double utc_ms) {
   if (!stated_.empty()) return {};
   std::string zone(zone_in_cell(cell));
   if (zone.empty() && has_zone_label(name)) zone = trim_blanks(cell.substr(0, kTimeBytesMax));
-  if (zone.empty()) return {};
-  const auto [offset_ms, abbreviation] = offset_at(std::nullopt, utc_ms);
-  const Result<CellValue> value = NumberReader(0, '.').read(zone);
-  const auto is_local_offset = [&](double unit_ms) { return value && value->number * unit_ms == offset_ms; };
-  const bool is_exact = zone.contains('/') || offset_minutes(zone);
-  if (lower_case(zone) == "local" || zone == abbreviation ||
-      std::ranges::any_of(std::array{kHourMs, 6e4, 1e3}, is_local_offset) ||
-      (is_exact && find(zone) && offset_at(find(zone), utc_ms).first == offset_ms))
-    return {};
+  if (zone.empty() || is_local(zone, utc_ms)) return {};
   return Error{
       ErrorCode::kInvalidArgument,
       fmt::format("the zone of the times is unclear, because the data mention '{}', which may not be this machine's: set "
@@ -219,10 +252,7 @@ Result<std::optional<Moments>> TimeZones::moments_of(const TimeCell& cell, doubl
   }
   if (!stated_.empty() || of_name.empty() || (zone && (is_full_name(of_name) || offset_minutes(of_name))))
     return moments_in(zone, ms, !cell.has_time_of_day, "");
-  // Only in its own season: "CET" over times in summer may or may not include summer time. "CET/CEST" is clear.
-  const std::vector<std::string> abbreviations = words_in(lower_case(of_name), "/");
-  if (const auto local = moments_in(std::nullopt, ms, !cell.has_time_of_day, "");
-      local && std::ranges::count(abbreviations, lower_case(offset_at(std::nullopt, local->second_ms).second)) > 0)
+  if (const auto local = moments_in(std::nullopt, ms, !cell.has_time_of_day, ""); local && is_local(of_name, local->second_ms))
     return local;
   return Error{ErrorCode::kInvalidArgument,
                fmt::format("the zone '{}' in the time's name is unclear: set `time_zone` to a name such as Europe/Prague, an "

@@ -49,6 +49,8 @@ class TimeZones {
 
  private:
   const std::optional<cctz::time_zone>& find(const std::string& name);
+  // Whether an abbreviation, an offset, a name or a city clearly is the machine's zone at that time.
+  bool is_local(const std::string& zone, double utc_ms);
 
   std::string stated_;
   std::map<std::string, std::optional<cctz::time_zone>> found_;
