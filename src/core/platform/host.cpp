@@ -12,6 +12,7 @@
 
 #include "core/base/limits.h"
 #include "core/platform/cpu_quota.h"
+#include "core/platform/resident.h"
 
 namespace tideline {
 
@@ -21,13 +22,7 @@ std::string host_name() {
   return name.data();
 }
 
-Bytes resident_bytes() {
-  std::ifstream file("/proc/self/statm");
-  Bytes total_pages = 0;
-  Bytes resident_pages = 0;
-  if (!(file >> total_pages >> resident_pages)) return 0;
-  return resident_pages * static_cast<Bytes>(::sysconf(_SC_PAGESIZE));
-}
+Bytes resident_bytes() { return resident_of().all; }
 
 namespace {
 

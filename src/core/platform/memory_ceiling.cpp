@@ -1,7 +1,6 @@
 #include "core/platform/memory_ceiling.h"
 
 #include <atomic>
-#include <fstream>
 #include <span>
 #include <string>
 
@@ -10,6 +9,7 @@
 #include <unistd.h>
 
 #include "core/platform/heap.h"
+#include "core/platform/resident.h"
 
 namespace tideline {
 namespace {
@@ -24,20 +24,6 @@ constexpr Bytes kSleepMsMax = 100;
 std::atomic<Bytes> ceiling_bytes{0};
 std::atomic<Bytes> code_bytes{0};
 
-Bytes page_bytes() { return static_cast<Bytes>(::sysconf(_SC_PAGESIZE)); }
-
-struct Resident {
-  Bytes all = 0;
-  Bytes of_files = 0;
-};
-
-Resident resident_of(const std::string& process) {
-  std::ifstream file("/proc/" + process + "/statm");
-  Bytes mapped = 0, all = 0, of_files = 0;
-  file >> mapped >> all >> of_files;
-  return {all * page_bytes(), of_files * page_bytes()};
-}
-
 // Most resident code ran only at the start or while a model loaded. Needed pages are reloaded from the page cache.
 int release_code(dl_phdr_info* library, std::size_t /*size*/, void* /*data*/) {
   for (const auto& part : std::span(library->dlpi_phdr, library->dlpi_phnum)) {
@@ -51,7 +37,7 @@ int release_code(dl_phdr_info* library, std::size_t /*size*/, void* /*data*/) {
 }
 
 Bytes headroom_now(pid_t child) {
-  const Resident own = resident_of("self"), other = child > 0 ? resident_of(std::to_string(child)) : Resident();
+  const Resident own = resident_of(), other = child > 0 ? resident_of(std::to_string(child)) : Resident();
   const Bytes shared = std::min({own.of_files, other.of_files, code_bytes.load()});
   const Bytes ceiling = ceiling_bytes;
   return ceiling - std::min(ceiling, own.all + other.all - shared + kMarginBytes);
@@ -60,7 +46,7 @@ Bytes headroom_now(pid_t child) {
 }  // namespace
 
 void set_memory_ceiling(Bytes bytes) {
-  code_bytes = resident_of("self").of_files;
+  code_bytes = resident_of().of_files;
   ceiling_bytes = bytes;
 }
 

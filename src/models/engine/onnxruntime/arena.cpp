@@ -4,14 +4,12 @@
 #include <bit>
 #include <cstdint>
 #include <cstring>
-#include <fstream>
 #include <memory>
 #include <new>
 
-#include <unistd.h>
-
 #include "core/platform/heap.h"
 #include "core/platform/memory_ceiling.h"
+#include "core/platform/resident.h"
 
 namespace tideline::ort {
 
@@ -45,13 +43,6 @@ constexpr std::size_t kHostCheckedMin = 1 << 20;
 // A block must leave so many times its size free, up to a quarter of the host's memory. So large runs leave room for small ones,
 // for pictures, and for loading a model.
 constexpr Bytes kSpareBlocks = 8;
-
-// The kernel can drop mapped files, such as weights, but kills a process for these.
-Bytes anonymous_bytes() {
-  Bytes mapped = 0, resident = 0, of_files = 0;
-  std::ifstream("/proc/self/statm") >> mapped >> resident >> of_files;
-  return (resident - of_files) * static_cast<Bytes>(::sysconf(_SC_PAGESIZE));
-}
 
 // Of up to `bytes`: 512, then eight sizes for each power of two.
 constexpr std::size_t class_of(std::size_t bytes) {
@@ -99,7 +90,7 @@ Arena::Block* Arena::create_counted(std::size_t size, std::size_t size_class) {
   std::unique_lock growing(growth_, std::defer_lock);
   if (is_checked) {
     growing.lock();
-    const auto fits = [&] { return anonymous_bytes() + size + std::min(kSpareBlocks * size, host_bytes_ / 4) <= host_bytes_; };
+    const auto fits = [&] { return resident_of().anonymous() + size + std::min(kSpareBlocks * size, host_bytes_ / 4) <= host_bytes_; };
     if (!fits()) {
       trim();
       trim_heap();
