@@ -292,12 +292,16 @@ Status Follower::switch_to(const Order& order) {
   }
 }
 
+void Follower::carry_edits(const Membership& versions) {
+  if (const Status carried = carry_edits_back(folder_, versions.current, versions.previous); !carried)
+    tell(fmt::format("the edits of {} do not fit the previous version: {}", versions.current.config, carried.error().message));
+}
+
 // `next` has the outcome.
 Status Follower::return_to_previous(Membership next) {
   checks_->stop();
   TIDELINE_TRY(const auto edit, site::FolderEdit::begin(folder_, stop_));
-  if (const Status carried = carry_edits_back(folder_, next.current, next.previous); !carried)
-    tell(fmt::format("the edits of {} do not fit the previous version: {}", next.current.config, carried.error().message));
+  carry_edits(next);
   next.current = std::exchange(next.previous, {});
   TIDELINE_CHECK_OK(stage_switch(*edit, next));
   // That version has run here, and no check may keep the site from it.
@@ -343,8 +347,8 @@ Status Follower::judge() {
   if (!is_compared) {
     checks_->stop();
   } else if (const std::string checked = std::exchange(checked_hash_, job.hash); checked != job.hash) {
-    // After an edit, such as a higher threshold, both versions are compared anew with it.
-    (void)carry_edits_back(folder_, own_.current, own_.previous);
+    // After an edit, such as a higher threshold, both versions are compared again with it.
+    carry_edits(own_);
     if (!checked.empty()) trial_.emplace(own_.before, Millis(own_.order.trial_ms), now);
     checks_->start(job);
   }

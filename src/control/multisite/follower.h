@@ -49,6 +49,7 @@ class Follower final : private authority::Reporter {
   Status follow_order(const Order& order);
   Status switch_to(const Order& order);
   Status judge();
+  void carry_edits(const Membership& versions);
   Status return_to_previous(Membership next);
   Result<HeldVersion> fetch(const HeldVersion& held);
   Status reload(const std::string& stage, const std::vector<std::string>& tasks = {});
