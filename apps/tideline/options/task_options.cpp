@@ -99,7 +99,8 @@ void add_seconds_option(CLI::App& command, const std::string& flag, double& seco
     seconds = time->count() / 1e3;
     if (seconds < 0.1 || seconds > most) CLI::refuse(flag, fmt::format("must be 0.1s to {:g}s", most));
   };
-  command.add_option_function<std::string>(flag, take, fmt::format("{} (default: {:g}s)", help, seconds))->type_name("DURATION");
+  command.add_option_function<std::string>(flag, take, seconds > 0 ? fmt::format("{} (default: {:g}s)", help, seconds) : help)
+      ->type_name("DURATION");
 }
 
 void add_rate_option(CLI::App& command, double& per_s, const std::string& help) {
