@@ -371,9 +371,9 @@ TEST_F(SourceTimes, AZoneElsewhereInTheDataMustBeTheMachines) {
       EXPECT_EQ(read(own, is_title, {}).seconds, Seconds{kWinter}) << own;
   }
   for (const char* other : {"WET", "In/Out"}) EXPECT_EQ(read(other, false, {}).seconds, Seconds{kWinter}) << other;
-  for (const std::string title :
-       {"# All times are in UTC", "Logger 7 (UTC)", "# timezone=America/Chicago", "Zeitzone: MEZ", "Time zone: CEST",
-        "Times shown in Eastern Time", "Time Zone: -5", "UTC offset (h): 0", "Time zone: (GMT-08:00) Pacific", "All times are Tokyo time"})
+  for (const std::string title : {"# All times are in UTC", "Logger 7 (UTC)", "# timezone=America/Chicago", "Zeitzone: MEZ",
+                                  "Time zone: CEST", "Times shown in Eastern Time", "Time Zone: -5", "UTC offset (h): 0",
+                                  "Time zone: (GMT-08:00) Pacific", "All times are Tokyo time"})
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, title + "\ntime").problem, testing::HasSubstr("set `time_zone`"))
         << title;
   for (const std::string title : {"Central heating", "site timezone\nroof Europe/Berlin", "Alarm delay: +00:30",

@@ -90,7 +90,9 @@ Arena::Block* Arena::create_counted(std::size_t size, std::size_t size_class) {
   std::unique_lock growing(growth_, std::defer_lock);
   if (is_checked) {
     growing.lock();
-    const auto fits = [&] { return resident_of().anonymous() + size + std::min(kSpareBlocks * size, host_bytes_ / 4) <= host_bytes_; };
+    const auto fits = [&] {
+      return resident_of().anonymous() + size + std::min(kSpareBlocks * size, host_bytes_ / 4) <= host_bytes_;
+    };
     if (!fits()) {
       trim();
       trim_heap();
