@@ -165,6 +165,19 @@ TEST_P(SlowServer, LosesOnlyTheCapacityThatItLacks) {
 }
 INSTANTIATE_TEST_SUITE_P(Fleets, SlowServer, testing::Range<std::size_t>(0, kFleets.size()));
 
+// Split cameras, whose gateways take half of the deadline. The server has a quarter of its speed in every other 3 s.
+TEST(SharedServerSimulation, AHighPriorityIsOnTimeWhenASlowdownBegins) {
+  Cameras cameras(12, {527ms, 769ms, 370ms, 36ms});
+  cameras[0].priority = cameras[1].priority = 1;
+  const SpeedTrace speed = [](Millis now) { return static_cast<int>(now / 3s) % 2 == 0 ? 1 : 0.25; };
+  for (unsigned seed = 1; seed <= 20; ++seed) {
+    const Shares shares = SharedServer(cameras, speed).run(seed);
+    // Half of the frames fall into slowdowns.
+    EXPECT_GE(std::min(shares[0], shares[1]), 0.975) << seed;
+    EXPECT_GE(mean(shares), 0.93 * rival_share(cameras, speed, seed)) << seed;
+  }
+}
+
 TEST(SharedServerSimulation, AFasterServerNeverGivesFewerResults) {
   double before = 0;
   for (const double speed : {0.1, 0.2, 0.4, 0.6, 0.75, 1.0}) {

@@ -227,8 +227,12 @@ bool RunQueue::is_awaited(SteadyTime now, const Entry& run) const {
   const Job running = job_of(now, run);
   int lacking = -free_ - stopping_;
   std::size_t seen = 0;
-  for (auto next = waiting_.begin(); next != waiting_.end() && lacking <= 0 && seen++ < kTriageJobsMax; ++next)
-    if (preempts(job_of(now, next->second), running, now - run.started, now)) lacking += next->second.demand.workers;
+  Nanos ahead{0};
+  for (auto next = waiting_.begin(); next != waiting_.end() && lacking <= 0 && seen++ < kTriageJobsMax; ++next) {
+    const Job job = job_of(now, next->second);
+    if (preempts(job, running, now - run.started, now, ahead)) lacking += next->second.demand.workers;
+    if (job.tenant == running.tenant && job.priority > running.priority) ahead += job.run.typical / workers_;
+  }
   return lacking > 0;
 }
 

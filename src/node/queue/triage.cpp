@@ -24,6 +24,8 @@ bool shares_priorities(const Job& a, const Job& b) {
   return a.tenant == b.tenant || (a.standing == Standing::kSpare && (a.tenant == 0 || b.tenant == 0));
 }
 
+bool outranks(const Job& a, const Job& b) { return shares_priorities(a, b) && a.priority > b.priority; }
+
 class Triage {
  public:
   Triage(std::span<const Job> jobs, const Pressure& pressure) : jobs_(jobs), pressure_(pressure) {}
@@ -130,9 +132,10 @@ class Triage {
       if (const auto starved = starved_job(least_served_tenant(pool) & ~strongest, strongest)) return {.next = starved};
       return ration(strongest, viable & ~tier);
     }
-    if (!pressure_.is_saturated) return {.next = first(pool)};
-    // Dispatchers hold frames back from a long queue, so tasks may be losing some although nothing is late here.
+    // Dispatchers hold frames back from a long queue, so tasks may be losing some although nothing is late here. And a higher
+    // priority needs its slack for a slowdown that the run times do not show yet.
     const std::size_t strongest = least_served_task(strongest_claims(pool));
+    if (!pressure_.is_saturated && !outranks(jobs_[strongest], jobs_[first(pool)])) return {.next = first(pool)};
     return {.next = all_fit(JobSet(pool).reset(strongest), jobs_[strongest].run.typical) ? strongest : first(pool)};
   }
 
@@ -178,15 +181,16 @@ class Triage {
 
 Verdict triage(std::span<const Job> jobs, const Pressure& pressure) { return Triage(jobs, pressure).decide(); }
 
-bool preempts(const Job& waiting, const Job& running, Nanos elapsed, SteadyTime now) {
+bool preempts(const Job& waiting, const Job& running, Nanos elapsed, SteadyTime now, Nanos ahead) {
   if (waiting.is_hopeless(now)) return false;
   if (running.is_hopeless(now - elapsed)) return true;
   if (tier_of(waiting.standing) != tier_of(running.standing)) return waiting.standing < running.standing;
   if (running.standing == Standing::kSpare) return shares_priorities(waiting, running) && waiting.priority > running.priority;
   if (waiting.tenant == running.tenant) {
-    const Nanos rest = std::max(Nanos(0), running.run.typical - elapsed);
+    const Nanos rest = std::max(Nanos(0), running.run.typical + running.run.spread - elapsed);
+    const Nanos margin = std::chrono::round<Nanos>(kRunMargin * waiting.run.typical) + waiting.run.spread;
     return waiting.priority > running.priority && waiting.may_drop && !is_protected(running) &&
-           waiting.is_hopeless(now + rest + waiting.run.spread);
+           waiting.is_hopeless(now + rest + ahead + margin);
   }
   if (running.standing != Standing::kGuaranteed || waiting.standing != Standing::kReserved ||
       waiting.tenant_use >= running.tenant_use)

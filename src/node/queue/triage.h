@@ -72,6 +72,7 @@ struct Verdict {
 Verdict triage(std::span<const Job> jobs, const Pressure& pressure);
 
 // Whether a waiting job that finds no free worker stops a run, which has lasted for `elapsed`. The run's work is then lost.
-bool preempts(const Job& waiting, const Job& running, Nanos elapsed, SteadyTime now);
+// `ahead`: for how long it also waits for other jobs that are more important than the run.
+bool preempts(const Job& waiting, const Job& running, Nanos elapsed, SteadyTime now, Nanos ahead = Nanos(0));
 
 }  // namespace tideline::queue

@@ -89,12 +89,13 @@ TEST(TriageRule, AClaimedGuaranteeYieldsToAnotherTenantsReservation) {
 }
 
 TEST(TriageRule, AnImportantFrameStopsALesserRunOfItsFleetOnlyIfItCannotWait) {
-  std::vector<Job> jobs = frames_due_in({500, 150});
+  std::vector<Job> jobs = frames_due_in({500, 200});
   Job &running = jobs[0], &waiting = jobs[1];
   EXPECT_FALSE(preempts(waiting, running, 10ms, kNow));
   waiting.priority = 5;
   EXPECT_TRUE(preempts(waiting, running, 10ms, kNow));
   EXPECT_FALSE(preempts(waiting, running, 60ms, kNow));
+  EXPECT_TRUE(preempts(waiting, running, 60ms, kNow, 20ms));
   ++waiting.tenant;
   EXPECT_FALSE(preempts(waiting, running, 10ms, kNow));
   --waiting.tenant;
