@@ -75,7 +75,7 @@ class RowCursor {
       std::vector<std::string> cells;
       const auto is_one_row = [&](char delimiter) {
         return split_cells(text_.substr(at_, end - at_), delimiter, cells) &&
-               !split_cells(text_.substr(at_, first - at_), delimiter, cells) && cells.back().find('"') == std::string::npos;
+               !split_cells(text_.substr(at_, first - at_), delimiter, cells);
       };
       return end - at_ <= kRowBytesMax && std::ranges::any_of(std::string_view(",;\t|"), is_one_row) ? end : first;
     }

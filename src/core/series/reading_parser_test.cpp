@@ -138,7 +138,7 @@ TEST_F(ReadingParser, NamesAreReadInTheStatedEncodingOrRefused) {
 
 TEST_F(ReadingParser, AQuotedCellMaySpanLinesWithEverySeparator) {
   for (const char separator : {',', ';', '\t', '|'}) {
-    std::string text = "x,note,y\n1,\"a\nb\",2\n3,c,4\n";
+    std::string text = "x,note,y\n1,\"a\nb\",2\n3,\"a 3\"\" pipe\nc\",4\n";
     std::ranges::replace(text, ',', separator);
     EXPECT_EQ(file_of(text).values(), (Table{{1, 2}, {3, 4}})) << text;
   }
