@@ -313,6 +313,8 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
                                     {"Time (Berlin)", 0},
                                     {"Local time in Rome", 0},
                                     {"Wake time", 0},
+                                    {"Zeit (MEZ)", 0},
+                                    {"Time (Central European Time)", 0},
                                     {"Time (Local Time)", 0},
                                     {"Created_DT", 0},
                                     {"dateutc", 1},
@@ -336,6 +338,8 @@ TEST_F(SourceTimes, ANameMayStateTheZone) {
                            "Time (Eastern)",
                            "Time (UTC+25)",
                            "Time (Zulu)",
+                           "Zulu Time",
+                           "UT",
                            "Time (Central Time)",
                            "Time (London)",
                            "Local time in Moscow",
@@ -371,13 +375,14 @@ TEST_F(SourceTimes, AZoneElsewhereInTheDataMustBeTheMachines) {
       EXPECT_EQ(read(own, is_title, {}).seconds, Seconds{kWinter}) << own;
   }
   for (const char* other : {"WET", "In/Out"}) EXPECT_EQ(read(other, false, {}).seconds, Seconds{kWinter}) << other;
-  for (const std::string title : {"# All times are in UTC", "Logger 7 (UTC)", "# timezone=America/Chicago", "Zeitzone: MEZ",
+  for (const std::string title : {"# All times are in UTC", "Logger 7 (UTC)", "# timezone=America/Chicago", "Zeitzone: MESZ",
                                   "Time zone: CEST", "Times shown in Eastern Time", "Time Zone: -5", "UTC offset (h): 0",
                                   "Time zone: (GMT-08:00) Pacific", "All times are Tokyo time"})
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, title + "\ntime").problem, testing::HasSubstr("set `time_zone`"))
         << title;
-  for (const std::string title : {"Central heating", "site timezone\nroof Europe/Berlin", "Alarm delay: +00:30",
-                                  "Exported 2024-07-01 10:00 UTC", "UTC offset (h): 1", "Station Tokyo", "Time zone: Vienna"})
+  for (const std::string title :
+       {"Central heating", "site timezone\nroof Europe/Berlin", "Alarm delay: +00:30", "Exported 2024-07-01 10:00 UTC",
+        "UTC offset (h): 1", "Station Tokyo", "timezone timezone_abbreviation\nGMT+1 GMT+1", "Time zone: Vienna"})
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {}, title + "\ntime").seconds, Seconds{kWinter}) << title;
   EXPECT_THAT(times_of_file({"2024-02-02 00:00", "2024-02-02 00:01", "All times are UTC"}).problem, testing::HasSubstr("'UTC'"));
   EXPECT_THAT(times_of_file({"2024-02-02 00:00,120"}, {.fields = {"x"}}, "time,tz_offset_min").problem,

@@ -24,7 +24,7 @@ constexpr std::string_view kZoneWords =
     " acdt acst adt aedt aest akdt akst ast awst brt bst cdt cest cet cst edt eest eet est hkt hst ist jst kst mdt mesz mez msk"
     " mst nzdt nzst pdt pht pst sast sgt wet wib wita ept cpt mpt ppt central eastern mountain pacific universal zulu ";
 // Only in capitals.
-constexpr std::string_view kShortZoneWords = " CT ET MT PT ";
+constexpr std::string_view kShortZoneWords = " CT ET MT PT UT ";
 // In brackets behind a time's name. Any other word there may be a zone, in any language.
 constexpr std::string_view kPlainBracketWords =
     " am pm iso rfc format local locale lokal lokalzeit ortszeit begin start end device logger pc system hour hours millis micros"
@@ -109,17 +109,19 @@ std::string city_in(const std::string& text) {
   return {};
 }
 
+// As the database does: "cdt" for "central daylight time", and "cet" for its German name.
+std::string abbreviated(const std::string& name) {
+  if (!name.ends_with(" time")) return name == "mez" ? "cet" : name == "mesz" ? "cest" : name;
+  std::string initials;
+  for (const std::string& word : words_in(name, " ")) initials += word.front();
+  return initials;
+}
+
 bool is_plain_bracket(const std::string& text) {
   if (is_zone_name(text) && !text.contains('/')) return false;
   return std::ranges::all_of(words_in(lower_case(text), " 0123456789+-_.,:/'"), [](const auto& word) {
     return word.find_first_not_of(kPatternLetters) == std::string::npos || is_among(word, kPlainBracketWords) || word == "time";
   });
-}
-
-bool has_zone_label(std::string_view text) {
-  std::string joined = lower_case(text);
-  std::erase_if(joined, [](char each) { return each == ' ' || each == '_' || each == '-'; });
-  return joined == "tz" || std::ranges::any_of(kZoneLabels, [&](std::string_view label) { return joined.contains(label); });
 }
 
 // "TimeCET" as "Time CET".
@@ -151,6 +153,12 @@ std::string_view zone_in_cell(std::string_view cell) {
 
 bool is_time_zone(const std::string& text) { return text == "local" || load_zone(text); }
 
+bool has_zone_label(std::string_view text) {
+  std::string joined = lower_case(text);
+  std::erase_if(joined, [](char each) { return each == ' ' || each == '_' || each == '-'; });
+  return joined == "tz" || std::ranges::any_of(kZoneLabels, [&](std::string_view label) { return joined.contains(label); });
+}
+
 std::string zone_in_name(std::string_view name) {
   std::string text = with_separate_capitals(std::string(name.substr(0, kTimeBytesMax)));
   if (const std::size_t minus = text.find("\u2212"); minus != std::string::npos) text.replace(minus, 3, "-");
@@ -167,10 +175,10 @@ std::string zone_in_name(std::string_view name) {
         offset_minutes(rest))
       return rest;
     if (is_bracketed && unclear.empty() && !is_plain_bracket(rest)) unclear = rest;
-    if (at > 0 && rest.size() == word.size() && is_among(rest, kShortZoneWords)) return rest;
+    if (rest.size() == word.size() && is_among(rest, kShortZoneWords)) return rest;
     // In front of other words, "Ist" and "est" mean something else.
-    if (is_among(word, kZoneWords) && (at > 0 || word.size() > 4 || is_zone_name(text.substr(0, end))))
-      return text[end] == '/' ? rest : word;
+    if (is_among(word, kZoneWords) && (at > 0 || word.size() > 3 || is_zone_name(text.substr(0, end))))
+      return text[end] == '/' || is_bracketed ? rest : word;
     const std::size_t found = std::min(word.find("utc"), word.find("gmt"));
     if (found == std::string::npos || word.starts_with("outc")) continue;
     // No word ends in "utc", but abbreviations such as "mgmt" end in "gmt".
@@ -220,8 +228,8 @@ const std::optional<cctz::time_zone>& TimeZones::find(const std::string& name) {
 bool TimeZones::is_local(const std::string& zone, double utc_ms) {
   const auto [offset_ms, abbreviation] = offset_at(std::nullopt, utc_ms);
   // "CET" over times in summer may or may not include summer time. "CET/CEST" is clear.
-  const std::vector<std::string> words = words_in(lower_case(zone), "/");
-  if (std::ranges::count(words, lower_case(abbreviation)) + std::ranges::count(words, "local") > 0) return true;
+  for (const std::string& name : words_in(lower_case(zone), "/"))
+    if (name == "local" || abbreviated(name) == lower_case(abbreviation)) return true;
   if (const Result<CellValue> value = NumberReader(0, '.').read(zone);
       value && std::ranges::any_of(std::array{kHourMs, 6e4, 1e3}, [&](double unit) { return value->number * unit == offset_ms; }))
     return true;

@@ -23,6 +23,8 @@ bool is_time_zone(const std::string& text);
 std::string zone_in_name(std::string_view name);
 // What a title or another row without a reading says of a zone, which may be unclear; empty if nothing.
 std::string zone_in_text(std::string_view text);
+// Such as "Time zone:" or "utc_offset".
+bool has_zone_label(std::string_view text);
 // The name under which that joins the unused cells of each row.
 inline constexpr std::string_view kTitleZone = "time zone of the title";
 
