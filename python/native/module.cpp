@@ -280,13 +280,15 @@ Deployment::Answer run_request(const Session& session, const std::vector<Input>&
   });
 }
 
-// The `answer` of its event, as JSON.
+// The `answer` of its event, as JSON, with the event's `variant`.
 nb::str predict(const Session& session, const std::vector<Input>& inputs, double timeout_ms) {
   const Deployment::Answer answer = run_request(session, inputs, timeout_ms);
   if (!answer.result)
     raise_error({ErrorCode::kInvalidArgument,
                  "the model's results are plain arrays: use run(), or a `config` with an output section or `values`"});
-  return text_of(result_json(*answer.result).dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
+  nlohmann::ordered_json result = result_json(*answer.result);
+  if (!answer.variant.empty()) result["variant"] = answer.variant;
+  return text_of(result.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
 }
 
 nb::list switches_of(const Session& session) {

@@ -33,6 +33,7 @@ class Result:
     alerts: list[str]  # those beyond their threshold
     batch: "list[Result]"  # of a request with several images or rows: one for each
     reasons: dict[str, dict[str, Any]] = field(default_factory=dict)  # by alert: field, check, value, low, high and text
+    variant: str | None = None  # the lossy option that has answered, such as "int8"
 
 
 def _number(value: float | None) -> float:
@@ -55,4 +56,5 @@ def _result(answer: dict[str, Any]) -> Result:
                   values={name: _number(value) for name, value in answer.get("values", {}).items()},
                   alerts=answer.get("alerts", []),
                   reasons=answer.get("reasons", {}),
+                  variant=answer.get("variant"),
                   batch=[_result(one) for one in answer.get("pictures") or [{"classes": row} for row in answer.get("rows", [])]])
