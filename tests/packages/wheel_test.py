@@ -15,13 +15,15 @@ import subprocess
 import sys
 import threading
 import unittest
+import warnings
+from unittest import mock
 
 import numpy as np
 import onnx
 import onnx.parser
 import onnxruntime
 import tideline
-from harness import ROOT, network, run, wait_for
+from harness import ROOT, frozen_costs, network, run, wait_for
 from support import DETECTOR, DETECTOR_CONFIG, PHOTO, PackageTest, write_cluster
 
 COMMAND = pathlib.Path(sys.executable).with_name("tideline")
@@ -176,6 +178,20 @@ class LikeOnnxRuntime(WheelCase):
         self.assertAlmostEqual(box.then.boxes[0].x2, (box.x1 + box.x2) / 2, delta=1)
         with self.assertRaisesRegex(TypeError, "'than'"):
             tideline.InferenceSession(path, than=path)
+
+    def test_a_result_names_the_stage_of_a_budget(self):
+        random = np.random.default_rng(1)
+        weights = ", ".join(map(str, (random.normal(size=(64, 1)) / 8 + random.normal(size=(64, 10)) / 40).ravel().round(5)))
+        path = self.model(f"(float[1, 64] x) => (float[1, 10] logits) <float[64, 10] w = {{{weights}}}> "
+                          "{ g = Relu(x)  logits = MatMul(g, w) }")
+        (self.folder / "top.yaml").write_text(json.dumps({"version": 1, "output": {"steps": ["softmax", {"topk": {"k": 2}}]}}))
+        settings = {"XDG_CACHE_HOME": str(self.folder), "TIDELINE_BUDGET_SETTINGS": "frozen_quick_time=0.3"}
+        with (frozen_costs(), mock.patch.dict(os.environ, settings), warnings.catch_warnings(action="ignore"),
+              tideline.InferenceSession(path, config=self.folder / "top.yaml", max_loss="3%") as session):
+            def stages():
+                return {session.predict({"x": np.float32(random.normal(size=(1, 64)))}).variant for _ in range(20)}
+            self.assertEqual(stages(), {None})
+            wait_for("a result of the first stage", lambda: "int8" in stages())
 
     def test_a_trained_model_in_a_split(self):
         cluster = self.cluster("gateway", "server")
