@@ -11,6 +11,7 @@
 #include "core/base/quantities.h"
 #include "core/base/text.h"
 #include "core/platform/files.h"
+#include "core/platform/heap.h"
 #include "models/load/config_lookup.h"
 #include "options/hub_models.h"
 #include "options/log_option.h"
@@ -84,6 +85,8 @@ Result<frigate::ServiceOptions> detector_options(const DetectorArguments& argume
 }
 
 Status run_detector(const DetectorArguments& arguments, Context& context) {
+  // Requests are allocated and freed on many threads.
+  use_one_heap_arena();
   if (context.quiet) set_default_log_level(LogLevel::kError);
   TIDELINE_TRY(frigate::ServiceOptions options, detector_options(arguments, context));
   TIDELINE_TRY(const auto service, frigate::Service::open(std::move(options), context.interrupted));

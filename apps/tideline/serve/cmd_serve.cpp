@@ -178,6 +178,8 @@ Result<FoundConfig> settle_sample(ServeArguments& arguments, const Context& cont
 }
 
 Status run_serve(ServeArguments arguments, Context& context) {
+  // Requests are allocated and freed on many threads.
+  use_one_heap_arena();
   if (arguments.model.empty() == arguments.models.empty()) CLI::refuse("--models", "give either a MODEL or --models");
   if (context.quiet) set_default_log_level(LogLevel::kError);
   TIDELINE_TRY(const FoundConfig found, settle_sample(arguments, context));

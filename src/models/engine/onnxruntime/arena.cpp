@@ -7,9 +7,7 @@
 #include <memory>
 #include <new>
 
-#include "core/platform/heap.h"
 #include "core/platform/memory_ceiling.h"
-#include "core/platform/resident.h"
 
 namespace tideline::ort {
 
@@ -40,9 +38,6 @@ constexpr std::size_t kSmallest = std::size_t{1} << kSmallestPower;
 constexpr std::size_t kUncounted = ~std::size_t{0};
 // Smaller blocks are not worth a look at the process's memory.
 constexpr std::size_t kHostCheckedMin = 1 << 20;
-// A block must leave so many times its size free, up to a quarter of the host's memory. So large runs leave room for small ones,
-// for pictures, and for loading a model.
-constexpr Bytes kSpareBlocks = 8;
 
 // Of up to `bytes`: 512, then eight sizes for each power of two.
 constexpr std::size_t class_of(std::size_t bytes) {
@@ -60,21 +55,21 @@ static_assert(size_of(class_of(602112)) >= 602112 && size_of(class_of(602112)) <
 
 }  // namespace
 
-Arena::Arena(std::shared_ptr<MemoryBudget> budget, Bytes host_bytes)
+Arena::Arena(std::shared_ptr<MemoryBudget> budget, MemoryClaims& claims)
     : OrtAllocator{},
       about_(Ort::MemoryInfo::CreateCpu(OrtDeviceAllocator, OrtMemTypeDefault)),
       budget_(std::move(budget)),
-      host_bytes_(host_bytes) {
+      claims_(claims) {
   version = ORT_API_VERSION;
   Alloc = [](OrtAllocator* self, std::size_t bytes) { return static_cast<Arena*>(self)->take(bytes); };
   Free = [](OrtAllocator* self, void* bytes) { static_cast<Arena*>(self)->give_back(bytes); };
   Info = [](const OrtAllocator* self) -> const OrtMemoryInfo* { return static_cast<const Arena*>(self)->about_; };
   Reserve = [](OrtAllocator* self, std::size_t bytes) { return static_cast<Arena*>(self)->take_uncounted(bytes); };
-  keeper_ = budget_->add_keeper([this] { trim(); });
+  keepers_ = {budget_->add_keeper([this] { trim(); }), claims_.add_keeper([this] { trim(); })};
 }
 
 Arena::~Arena() {
-  keeper_.reset();
+  keepers_ = {};
   trim();
 }
 
@@ -86,19 +81,9 @@ void Arena::check_ceiling(std::size_t bytes) {
 
 Arena::Block* Arena::create_counted(std::size_t size, std::size_t size_class) {
   // A ceiling is the user's own limit, and has been checked.
-  const bool is_checked = host_bytes_ > 0 && size >= kHostCheckedMin && memory_ceiling() == 0;
-  std::unique_lock growing(growth_, std::defer_lock);
-  if (is_checked) {
-    growing.lock();
-    const auto fits = [&] {
-      return resident_of().anonymous() + size + std::min(kSpareBlocks * size, host_bytes_ / 4) <= host_bytes_;
-    };
-    if (!fits()) {
-      trim();
-      trim_heap();
-      if (!fits()) return nullptr;
-    }
-  }
+  const bool is_checked = size >= kHostCheckedMin && memory_ceiling() == 0;
+  const Result<MemoryClaim> claim = is_checked ? claims_.claim(size) : MemoryClaim();
+  if (!claim) return nullptr;
   Block* const block = Block::create(size, size_class);
   // Both checks count only pages that have been written.
   if (block != nullptr && (is_checked || memory_ceiling() > 0)) std::memset(block->data(), 0, size_of(size_class));

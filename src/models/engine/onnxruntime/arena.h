@@ -9,15 +9,15 @@
 #include <mutex>
 
 #include "core/base/memory_budget.h"
-#include "core/platform/host.h"
+#include "core/platform/memory_claim.h"
 #include "models/engine/onnxruntime/ort.h"
 
 namespace tideline::ort {
 
 class Arena final : public OrtAllocator {
  public:
-  // `host_bytes`: the memory of the machine or container, which the budget shares with weights and requests. 0: unknown.
-  explicit Arena(std::shared_ptr<MemoryBudget> budget, Bytes host_bytes = host_memory_bytes());
+  // `claims`: for the host's memory, which the budget shares with weights, pictures and requests.
+  explicit Arena(std::shared_ptr<MemoryBudget> budget, MemoryClaims& claims = MemoryClaims::of_process());
   // REQUIRES: nothing of it is in use.
   ~Arena();
   Arena(const Arena&) = delete;
@@ -42,15 +42,14 @@ class Arena final : public OrtAllocator {
 
   const Ort::MemoryInfo about_;
   const std::shared_ptr<MemoryBudget> budget_;
-  const Bytes host_bytes_;
-  std::mutex growth_;  // held from the look at the host until the new block is resident
+  MemoryClaims& claims_;
   std::mutex mutex_;
   // Guarded by mutex_:
   std::array<Block*, kClasses> idle_{};  // lists, by size
   Bytes idle_bytes_ = 0;
   Bytes used_bytes_ = 0;
   Bytes used_most_ = 0;  // since the last trim: no more than that is kept
-  std::shared_ptr<void> keeper_;
+  std::array<std::shared_ptr<void>, 2> keepers_;
 };
 
 }  // namespace tideline::ort

@@ -30,7 +30,8 @@ TEST(Arena, AlignsCountedAndUncountedBlocks) {
 TEST(Arena, LeavesRoomOnAHostWhoseMemoryItsBudgetExceeds) {
   constexpr std::size_t kLarge = 16 * kBlockBytes;
   const Bytes host = resident_bytes() + (5 * kLarge);
-  Arena arena(std::make_shared<MemoryBudget>(4 * host), host);
+  MemoryClaims claims(host);
+  Arena arena(std::make_shared<MemoryBudget>(4 * host), claims);
   std::vector<void*> taken;
   const auto fill = [&] {
     while (true) taken.push_back(arena.Alloc(&arena, kLarge));
@@ -39,7 +40,11 @@ TEST(Arena, LeavesRoomOnAHostWhoseMemoryItsBudgetExceeds) {
   EXPECT_GE(taken.size(), 2U);
   EXPECT_LT(taken.size() * kLarge, host);
   taken.push_back(arena.Alloc(&arena, kBlockBytes / 4));
+  // A picture fits only once those blocks are idle, and they are then released.
+  EXPECT_EQ(claims.claim(kLarge).error().reason, ErrorReason::kMemoryLimit);
   for (void* const data : taken) arena.Free(&arena, data);
+  EXPECT_TRUE(claims.claim(kLarge));
+  EXPECT_EQ(arena.budget()->taken(), 0U);
 }
 
 TEST(Arena, TheHeapDoesNotGrowWhenBlocksAlternateWithSmallAllocations) {
