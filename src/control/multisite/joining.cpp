@@ -56,8 +56,9 @@ Result<HeldVersion> try_first_version(const std::string& folder, const CancelTok
                                        membership_text({.order = orders.order, .entry = "model", .current = held})));
   // The site's meter starts later.
   if (const std::string month = site::path_in(folder, site::kFleetFile) + ".state.month"; !site::has(".", month))
-    TIDELINE_CHECK_OK(write_file_atomic(
-        month, fleet::write_month_file({.since_ms = std::max<std::int64_t>(0, wall_ms()), .bytes = download.received_bytes()})));
+    TIDELINE_CHECK_OK(write_file_atomic(month, fleet::write_month_file({.since_ms = std::max<std::int64_t>(0, wall_ms()),
+                                                                        .bytes = download.received_bytes(),
+                                                                        .upload_bytes = download.received_bytes()})));
   return held;
 }
 

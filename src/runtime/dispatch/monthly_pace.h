@@ -18,7 +18,7 @@ struct MonthCount {
   // While the link was held, which shows the traffic that holding does not stop.
   std::int64_t held_ms = 0;
   Bytes held_bytes = 0;
-  Bytes upload_bytes = 0;  // of `bytes`; not stored
+  Bytes upload_bytes = 0;  // of `bytes`: models
   bool operator==(const MonthCount&) const = default;
 };
 

@@ -111,5 +111,14 @@ TEST(MonthFile, ReadsTheStoredSampleOfVersion1) {
   EXPECT_EQ(parse_month_file(write_month_file(count), "written").value(), count);
 }
 
+TEST(MonthFile, AnUploadIsNoRateAfterARestart) {
+  constexpr std::int64_t kSince = 1798706739041;
+  dispatch::MonthlyPace before(0, 1, {.since_ms = kSince});
+  before.add(kSince + 60'000, 4'000'000, true);
+  dispatch::MonthlyPace after(0, 1, parse_month_file(write_month_file(before.count()), "written").value());
+  after.add(kSince + 120'000, 0);
+  EXPECT_EQ(after.forecast(), 4'000'000U);
+}
+
 }  // namespace
 }  // namespace tideline::fleet

@@ -24,15 +24,19 @@ Result<dispatch::MonthCount> parse_month_file(std::string_view text, const std::
   TIDELINE_TRY(const std::int64_t bytes, map.integer("bytes", 0, kMonthBytesMax));
   TIDELINE_TRY(const std::int64_t held_ms, map.integer("held_ms", 0, kMonthTimeMaxMs));
   TIDELINE_TRY(const std::int64_t held_bytes, map.integer("held_bytes", 0, bytes));
+  TIDELINE_TRY(const std::int64_t upload_bytes, map.integer_or("upload_bytes", 0, 0, bytes));
   TIDELINE_CHECK_OK(map.finish());
-  return dispatch::MonthCount{
-      .since_ms = since_ms, .bytes = static_cast<Bytes>(bytes), .held_ms = held_ms, .held_bytes = static_cast<Bytes>(held_bytes)};
+  return dispatch::MonthCount{.since_ms = since_ms,
+                              .bytes = static_cast<Bytes>(bytes),
+                              .held_ms = held_ms,
+                              .held_bytes = static_cast<Bytes>(held_bytes),
+                              .upload_bytes = static_cast<Bytes>(upload_bytes)};
 }
 
 std::string write_month_file(const dispatch::MonthCount& count) {
-  return fmt::format(R"({{"version": {}, "since_ms": {}, "bytes": {}, "held_ms": {}, "held_bytes": {}}})"
+  return fmt::format(R"({{"version": {}, "since_ms": {}, "bytes": {}, "held_ms": {}, "held_bytes": {}, "upload_bytes": {}}})"
                      "\n",
-                     kMonthFileVersion, count.since_ms, count.bytes, count.held_ms, count.held_bytes);
+                     kMonthFileVersion, count.since_ms, count.bytes, count.held_ms, count.held_bytes, count.upload_bytes);
 }
 
 }  // namespace tideline::fleet
