@@ -380,6 +380,16 @@ class Sites(Commands):
         self.refused("'removed' is not a node of this site", "node", "--listen", f"{usual}:0", "--join", f"{usual}:{issuer_port}",
                      "--token-file", "missing", "--trust", "removed", exit_code=6)
 
+        # Certificates are renewed also while the user runs the site's node.
+        self.stop(watch)
+        settings = self.folder / "home/tideline-site.yaml"
+        settings.write_text(re.sub(r"own_node: .*\n", "", settings.read_text()))
+        own = f"127.0.0.1:{self.reserve_port()}"
+        cluster.write_text(cluster.read_text().replace("127.0.0.1:7411", own))
+        node = self.start(BINARY, "node", "--listen", own, "--trust", "home/trust/node", "--store", "own")
+        self.assertIn("listening", node.stdout.readline())
+        self.logged(self.start(BINARY, "watch", "--site", "home"), f"(renew their certificates at {usual}:{issuer_port})")
+
     def test_two_sites_share_a_broker(self):
         port = self.reserve_port()
         broker = self.new_broker(listen=f"127.0.0.1:{port}").start()

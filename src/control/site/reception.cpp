@@ -49,7 +49,7 @@ void record_host(const std::string& folder, const std::string& name, const std::
 
 Reception::Reception(const Host& host, std::string cluster_file, authority::IssuerHooks of_sites)
     : host_(host), folder_(host.folder().value_or("")), cluster_file_(std::move(cluster_file)), of_sites_(std::move(of_sites)) {
-  if (folder_.empty() || !host.credentials() || host.own_node() == nullptr) return;
+  if (folder_.empty() || !host.credentials()) return;
   const bool is_started = pool_.post([this] {
     for (std::chrono::seconds pause{0}; !stop_.wait_for(pause); pause = kReceptionPeriod)
       guarded("receiving invited nodes", [this] { poll(); });
@@ -62,6 +62,8 @@ Reception::~Reception() { stop_.cancel(); }
 void Reception::poll() {
   attempt("cannot revoke withdrawn invitations", [this] { return follow_withdrawals(); });
   attempt("nodes cannot join or renew their certificates", [this] { return follow_issuer_address(); });
+  // A user who starts the site's node also edits its cluster file.
+  if (host_.own_node() == nullptr) return;
   for (const Invitation& invitation : pending_invitations(folder_))
     if (!invitation.address.host.empty())
       attempt(fmt::format("still waiting to add node '{}' at {}", invitation.name, to_string(invitation.address)),
