@@ -129,7 +129,7 @@ Status AdaptiveExecutor::begin(const CancelToken& cancel) {
 
 void AdaptiveExecutor::control(ControlState state) {
   const Nanos period = nanos_of(std::min(kStepPeriodMax, options_.control.switch_interval / kStepsPerInterval));
-  std::uint64_t lost = 0;
+  auto traffic = dispatcher_.traffic();
   while (true) {
     Lock lock(mutex_);
     has_news_.wait_for(lock, stop_.source().get_token(), period, [&] { return is_urgent_; });
@@ -138,9 +138,13 @@ void AdaptiveExecutor::control(ControlState state) {
     Observation seen = std::exchange(next_, {});
     lock.unlock();
     seen.now = AdaptClock::now() - began_;
-    const std::uint64_t lost_before = std::exchange(lost, dispatcher_.traffic().lost);
-    seen.has_losses = has_loss_.exchange(false) || lost > lost_before;
-    if (costs_are_frozen()) seen.samples.clear();
+    const auto before = std::exchange(traffic, dispatcher_.traffic());
+    const std::uint64_t refused = refused_.exchange(0);
+    seen.has_losses = refused > 0 || traffic.lost > before.lost;
+    if (costs_are_frozen())
+      seen.samples.clear();
+    else
+      seen.requests = refused + traffic.started - before.started;
     // On a copy: a step that runs out of memory must not end the adaptation.
     guarded("adapting the plan", [&] {
       Decision decision = step(state, seen, *options_.planner);

@@ -68,7 +68,7 @@ class AdaptiveExecutor final : public Executor {
   std::optional<PlanId> active() const { return dispatcher_.active(); }
   AdaptReport report() const;
   // The caller has given up a request before it came here.
-  void note_loss() const { has_loss_ = true; }
+  void note_loss() const { ++refused_; }
 
  private:
   struct Recorded {
@@ -102,7 +102,7 @@ class AdaptiveExecutor final : public Executor {
   LinkProber prober_;
   const SteadyTime began_ = std::chrono::steady_clock::now();
   const CancelToken stop_;
-  mutable std::atomic<bool> has_loss_ = false;  // since the last step
+  mutable std::atomic<std::uint64_t> refused_ = 0;  // since the last step
   mutable std::mutex mutex_;
   // Guarded by mutex_:
   std::condition_variable_any has_news_;  // for the controller

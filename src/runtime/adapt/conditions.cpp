@@ -61,7 +61,8 @@ bool differ(const Conditions& a, const Conditions& b, double share) {
   const auto same_link = [&](const LinkCondition& x, const LinkCondition& y) {
     return x.is_up == y.is_up && !apart(x.bandwidth, y.bandwidth, share) && !apart(x.rtt, y.rtt, share);
   };
-  return !std::ranges::equal(a.nodes, b.nodes, same_node) || !std::ranges::equal(a.links, b.links, same_link);
+  return !std::ranges::equal(a.nodes, b.nodes, same_node) || !std::ranges::equal(a.links, b.links, same_link) ||
+         apart(a.demand_per_s, b.demand_per_s, share);
 }
 
 std::string describe(const Cluster& cluster, const Conditions& conditions) {

@@ -33,6 +33,7 @@ struct LinkCondition {
 struct Conditions {
   std::vector<NodeCondition> nodes = {};
   std::vector<LinkCondition> links = {};
+  double demand_per_s = 0;  // the rate of requests at which some were lost; 0: none
   bool operator==(const Conditions&) const = default;
 };
 

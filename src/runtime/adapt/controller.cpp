@@ -19,6 +19,8 @@ using Resource = ControlState::Resource;
 // Conditions that differ by less are not planned again.
 constexpr double kReplanShare = 0.05;
 constexpr double kShortfallMin = 0.02;
+// The demand falls only once it is this far above the rate of requests, so that noise does not move the plan.
+constexpr double kDemandHeld = 1.3;
 // An installed standby is not replaced for less.
 constexpr double kStandbyGain = 0.25;
 // A node or a link that is slower than this is watched for its recovery.
@@ -134,9 +136,19 @@ class Step {
     return conditions.empty() ? why : fmt::format("{} ({})", why, conditions);
   }
 
+  // Only a loss raises the demand, so a caller that is on time keeps its plan.
+  void follow_demand(const Observation& seen) {
+    const Millis memory = intervals(1);
+    state_.recent_requests *= std::exp((std::exchange(state_.counted_at, now_) - now_) / memory);
+    state_.recent_requests += static_cast<double>(seen.requests);
+    const double rate = state_.recent_requests < 1 ? 0 : 1e3 * state_.recent_requests / memory.count();
+    state_.demand_per_s = std::clamp(state_.demand_per_s, seen.has_losses ? rate : 0, kDemandHeld * rate);
+  }
+
   void observe(const Observation& seen) {
     if (!state_.steady_since) state_.steady_since = now_;
     if (seen.has_losses) state_.loss_at = now_;
+    follow_demand(seen);
     state_.estimator.add(seen.samples);
     for (const Sample& sample : seen.samples) note_traffic(sample, seen);
     for (const Observation::Health& node : seen.nodes) {
@@ -210,6 +222,7 @@ class Step {
 
   Conditions conditions_now() const {
     Conditions conditions = state_.estimator.conditions();
+    conditions.demand_per_s = state_.demand_per_s;
     const auto is_usable = [&](const Resource& resource) { return resource.is_up && now_ >= resource.usable_at; };
     for (std::size_t i = 0; i < state_.nodes.size(); ++i) conditions.nodes[i].is_up = is_usable(state_.nodes[i]);
     for (std::size_t i = 0; i < state_.links.size(); ++i) conditions.links[i].is_up = is_usable(state_.links[i]);

@@ -64,6 +64,7 @@ struct Observation {
   std::vector<Failure> failures = {};  // the same, and of requests
   bool has_new_demand = false;         // the planner answers differently, although the conditions are the same
   bool has_losses = false;             // a request was refused, dropped or late
+  std::uint64_t requests = 0;          // since the last step, with those that were refused
 };
 
 struct Action {
@@ -138,6 +139,9 @@ struct ControlState {
   // Whether another plan would be better if the unused links were fast. Nothing: not known for these conditions.
   std::optional<bool> wants_links = {};
   Millis loss_at = kNever;
+  double recent_requests = 0;  // Each fades with the switch interval.
+  Millis counted_at{0};
+  double demand_per_s = 0;                  // as in Conditions
   std::optional<Millis> steady_since = {};  // the first step, the last switch, or the last time a link went up or down
 
   dispatch::RouteSet routes;

@@ -171,6 +171,22 @@ TEST_F(Controller, ACallerThatLosesRequestsReturnsAtOnceAfterALongSlowdown) {
   }
 }
 
+TEST_F(Controller, OnlyLossesMakeTheRateOfRequestsADemand) {
+  const auto demand_after = [&](std::uint64_t requests, bool has_losses) {
+    for (int i = 0; i < 120; ++i) {
+      seen_.requests = requests;
+      seen_.has_losses = has_losses;
+      run_for(Millis(500));
+    }
+    return state_.conditions.demand_per_s;
+  };
+  EXPECT_EQ(demand_after(5, false), 0);
+  EXPECT_NEAR(demand_after(5, true), 10, 1);
+  EXPECT_NEAR(demand_after(5, false), 10, 1);
+  EXPECT_LT(demand_after(1, false), 3);
+  EXPECT_EQ(demand_after(0, false), 0);
+}
+
 TEST_F(Controller, ALinkThatCannotHelpIsMeasuredOnlyWhenItCan) {
   planner_.server_ms = 500;
   seen_.has_new_demand = true;

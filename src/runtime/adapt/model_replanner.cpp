@@ -179,7 +179,13 @@ const KnownPlan& ModelReplanner::known(PlanId plan) const {
   return plans_.at(plan);
 }
 
+double ModelReplanner::rate_under(const Conditions& conditions) const {
+  // Another objective, such as the fewest bytes, is not given up unasked.
+  return rate_per_s_ > 0 || request_.question.objective != Objective::kLatency ? rate_per_s_ : conditions.demand_per_s;
+}
+
 std::optional<PlanId> ModelReplanner::best(const Conditions& conditions) {
+  const double rate = rate_under(conditions);
   const Cluster now = cluster_under(cluster_, conditions);
   PlanRequest request = request_;
   request.cost.cluster = &now;
@@ -188,7 +194,7 @@ std::optional<PlanId> ModelReplanner::best(const Conditions& conditions) {
     // The limits and the rate count before the sharing.
     PlanRequest paced = request;
     std::optional<double>& period = limit_on(paced.question, Objective::kPeriod);
-    if (rate_per_s_ > 0) period = std::min(period.value_or(1e3 / rate_per_s_), 1e3 / rate_per_s_);
+    if (rate > 0) period = std::min(period.value_or(1e3 / rate), 1e3 / rate);
     if (!run_planner(paced, "auto")) question.shared_cut.reset();
   }
   auto result = run_planner(request, "auto");
@@ -197,10 +203,10 @@ std::optional<PlanId> ModelReplanner::best(const Conditions& conditions) {
     question.prefers_full_model = false;
     result = run_planner(request, "auto");
   }
-  if (result && rate_per_s_ > 0 && !keeps(Objective::kPeriod, result->values.period_ms, 1e3 / rate_per_s_)) {
+  if (result && rate > 0 && !keeps(Objective::kPeriod, result->values.period_ms, 1e3 / rate)) {
     // As for the first plan, a rate is no reason to alternate between nodes.
     question.no_return = true;
-    const std::optional<double> asked = std::exchange(limit_on(question, Objective::kPeriod), 1e3 / rate_per_s_);
+    const std::optional<double> asked = std::exchange(limit_on(question, Objective::kPeriod), 1e3 / rate);
     auto faster = run_planner(request, "auto");
     if (!faster) {
       limit_on(question, Objective::kPeriod) = asked;
@@ -259,7 +265,7 @@ std::optional<Outlook> ModelReplanner::outlook(PlanId plan, const Conditions& co
   // Where accuracy is the goal, the plan's exit is fixed and its latency decides.
   const double value = goal == Objective::kAccuracy ? values.latency_ms : values.of(goal);
   Outlook result{.cost = std::max(kCostMin, value + (is_time ? kRequestOverheadMs : 0)), .latency = predicted->latency};
-  if (rate_per_s_ > 0) result.shortfall = missed_share(values.period_ms, 1e3 / rate_per_s_);
+  if (const double rate = rate_under(conditions); rate > 0) result.shortfall = missed_share(values.period_ms, 1e3 / rate);
   for (const Objective quantity : kSoftLimits)
     if (const std::optional<double> limit = request_.question.limits.of(quantity))
       result.shortfall = std::max(result.shortfall, missed_share(values.limited(quantity), *limit));

@@ -57,6 +57,8 @@ class ModelReplanner final : public Replanner {
   std::string name(PlanId plan) const override { return known(plan).name; }
 
  private:
+  // The stated one, or else the demand.
+  double rate_under(const Conditions& conditions) const;
   std::optional<PlanId> best(const Conditions& conditions);
 
   const Cluster cluster_;
