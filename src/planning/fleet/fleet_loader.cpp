@@ -55,9 +55,10 @@ Status check_task_classes(const Fleet& fleet, const FleetTask& task) {
   const std::vector<std::string_view> known(labels.begin(), labels.end());
   for (const std::string& name : task.classes)
     if ((name.empty() || name.find_first_not_of("0123456789") != std::string::npos) && std::ranges::count(known, name) == 0)
-      return Error{ErrorCode::kInvalidArgument,
-                   fmt::format("task '{}': the `labels` of its model lack the class '{}'{}", task.name, printable(name),
-                               known.empty() ? "; it has none, so add them with `tideline init --labels`" : instead_of(name, known))};
+      return Error{
+          ErrorCode::kInvalidArgument,
+          fmt::format("task '{}': the `labels` of its model lack the class '{}'{}", task.name, printable(name),
+                      known.empty() ? "; it has none, so add them with `tideline init --labels`" : instead_of(name, known))};
   return {};
 }
 

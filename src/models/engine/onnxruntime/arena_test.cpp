@@ -8,6 +8,8 @@
 #include <gtest/gtest.h>
 #include <malloc.h>
 
+#include "core/base/error_reason.h"
+#include "core/platform/host.h"
 #include "models/engine/onnxruntime/separate_allocations.h"
 
 namespace tideline::ort {
