@@ -88,8 +88,8 @@ Result<Tensor> decode(const InputSection& section, const TensorView& in) {
   TIDELINE_TRY(const std::uint32_t reduction, reduction_max(section, in.bytes, orientation));
   TIDELINE_TRY(Image image, decode_image(in.bytes, pixel_order(section.channels), reduction));
   if (orientation == 1) return tensor_of(std::move(image));
-  // The decoder's claim has ended, and both images exist at once.
-  auto claim = claim_memory(2 * image.pixels.size());
+  // The decoded image is resident by now, so only the copy needs a claim.
+  auto claim = claim_memory(image.pixels.size());
   if (!claim) return with_context(std::move(claim).error(), "rotating the image");
   return tensor_of(orient_image(std::move(image), orientation));
 }
