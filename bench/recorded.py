@@ -51,7 +51,7 @@ def main_result(lines: list[str]) -> str:
 def capacity_result(lines: list[str]) -> str:
     return table({"model": row["Model"], "budget": row["Budget"], "agreement": row["Agreement"],
                   "over ONNX Runtime": row["Over ONNX Runtime"], "over the best peer": row["Over that peer"]}
-                 for row in printed_rows(lines))
+                 for row in printed_rows(lines) if row["Model"] in {"ResNet-18", "ResNet-50", "MiniLM"})
 
 
 @dataclasses.dataclass(frozen=True)
@@ -72,7 +72,9 @@ BENCHMARKS = {
                        '--repeat "${SITE_RUNS:-3}"'],
                       "Medians of the valid runs, and one cold start.",
                       lambda lines: "![Frames on time with and without Tideline](site.svg)\n\n" + site_tables(lines)),
-    "capacity": Benchmark(["bench/capacity/run resnet18 deit minilm"], "One run on 250 held-out inputs for each model."),
+    "capacity": Benchmark(["bench/capacity/run"], "One run on 250 held-out inputs for each model."),
+    "capacity-openvino": Benchmark(["tools/setup openvino >&2 && TIDELINE_DEVICES=$PWD/build/third_party/devices "
+                                    "bench/capacity/run resnet18 resnet50 deit --device openvino"], "With `--device openvino`."),
     "six": Benchmark(['"$PYTHON" bench/site/trial.py --scene "$SITE_SCENE" --model "$YOLOX_NANO" --cameras 6 --kbit 100 '
                       '--margin 0.1 --crf 29 --no-cold --side tideline hybrid --trace ${SITE_TRACES:-steady fading driving} '
                       '--repeat "${SITE_RUNS:-3}"'],
