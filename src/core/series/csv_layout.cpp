@@ -358,6 +358,7 @@ std::string zone_in_titles(Rows titles, const CsvLayout& layout) {
     if (cells == layout.columns) continue;
     std::string zone = zone_in_text(row);
     // A row of labels may stand above its values.
+    if (zone.contains('/')) return zone;
     if (!zone.empty() && (first.empty() || has_zone_label(first))) first = std::move(zone);
   }
   return first;

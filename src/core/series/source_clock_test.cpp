@@ -381,7 +381,7 @@ TEST_F(SourceTimes, AZoneElsewhereInTheDataMustBeTheMachines) {
     EXPECT_THAT(times_of_file({"2024-02-02 00:00"}, {}, title + "\ntime").problem, testing::HasSubstr("set `time_zone`"))
         << title;
   for (const std::string title :
-       {"Central heating", "site timezone\nroof Europe/Berlin", "Alarm delay: +00:30", "Exported 2024-07-01 10:00 UTC",
+       {"Central heating", "timezone site\nEurope/Berlin roof", "Alarm delay: +00:30", "Exported 2024-07-01 10:00 UTC",
         "UTC offset (h): 1", "Station Tokyo", "timezone timezone_abbreviation\nGMT+1 GMT+1", "Time zone: Vienna"})
     EXPECT_EQ(times_of_file({"2024-02-02 00:00"}, {}, title + "\ntime").seconds, Seconds{kWinter}) << title;
   EXPECT_THAT(times_of_file({"2024-02-02 00:00", "2024-02-02 00:01", "All times are UTC"}).problem, testing::HasSubstr("'UTC'"));
