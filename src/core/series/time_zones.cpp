@@ -25,10 +25,14 @@ constexpr std::string_view kZoneWords =
     " mst nzdt nzst pdt pht pst sast sgt wet wib wita ept cpt mpt ppt central eastern mountain pacific universal zulu ";
 // Only in capitals.
 constexpr std::string_view kShortZoneWords = " CT ET MT PT UT ";
-// In brackets behind a time's name. Any other word there may be a zone, in any language.
-constexpr std::string_view kPlainBracketWords =
-    " am pm iso rfc format local locale lokal lokalzeit ortszeit begin start end device logger pc system hour hours millis micros"
-    " sec seconds us rtc ntp interval hora heure ora ";
+// What may qualify a time's name, in brackets or in front of "Time". Any other word there may be a zone, in any language.
+constexpr std::string_view kPlainWords =
+    " & acq acquisition actual alarm am arrival batch begin capture captured client clock collected collection computer"
+    " created creation current cycle data date detection device elapsed end entry event finish format heure hora host hour"
+    " hours inspection interval iso last local locale log logged logger logging lokal lokalzeit measure measured measurement"
+    " message meter micros millis ntp obs observation observed of ora ortszeit pc period pm process production read reading"
+    " real receive received record recorded recording reference report reported rfc rtc run sample sampled sampling scan sec"
+    " seconds sensor server shift site start station stop system test the time trigger update updated us valid wake wall ";
 constexpr std::string_view kPatternLetters = "adfhjmnsty";
 // Without separators.
 constexpr auto kZoneLabels = std::to_array<std::string_view>({"timezone", "zeitzone", "utcoffset", "gmtoffset", "tzoffset"});
@@ -111,16 +115,18 @@ std::string city_in(const std::string& text) {
 
 // As the database does: "cdt" for "central daylight time", and "cet" for its German name.
 std::string abbreviated(const std::string& name) {
-  if (!name.ends_with(" time")) return name == "mez" ? "cet" : name == "mesz" ? "cest" : name;
+  // China Standard Time is not Chicago's CST.
+  if (!name.ends_with(" time") || !is_among(name.substr(0, name.find(' ')), kZoneWords))
+    return name == "mez" ? "cet" : name == "mesz" ? "cest" : name;
   std::string initials;
   for (const std::string& word : words_in(name, " ")) initials += word.front();
   return initials;
 }
 
-bool is_plain_bracket(const std::string& text) {
+bool is_plain_qualifier(const std::string& text) {
   if (is_zone_name(text) && !text.contains('/')) return false;
   return std::ranges::all_of(words_in(lower_case(text), " 0123456789+-_.,:/'"), [](const auto& word) {
-    return word.find_first_not_of(kPatternLetters) == std::string::npos || is_among(word, kPlainBracketWords) || word == "time";
+    return word.find_first_not_of(kPatternLetters) == std::string::npos || is_among(word, kPlainWords);
   });
 }
 
@@ -174,7 +180,7 @@ std::string zone_in_name(std::string_view name) {
     if (at > 0 && word.size() <= 1 && (is_bracketed || word == "z" || rest.size() >= std::strlen("+0100")) &&
         offset_minutes(rest))
       return rest;
-    if (is_bracketed && unclear.empty() && !is_plain_bracket(rest)) unclear = rest;
+    if (is_bracketed && unclear.empty() && !is_plain_qualifier(rest)) unclear = rest;
     if (rest.size() == word.size() && is_among(rest, kShortZoneWords)) return rest;
     // In front of other words, "Ist" and "est" mean something else.
     if (is_among(word, kZoneWords) && (at > 0 || word.size() > 3 || is_zone_name(text.substr(0, end))))
@@ -191,7 +197,8 @@ std::string zone_in_name(std::string_view name) {
     std::erase_if(behind, [](char each) { return std::string_view(" _)]>").find(each) != std::string_view::npos; });
     return std::string(trim_blanks(behind.empty() || is_time_name(behind) ? text.substr(from, to - from) : text));
   }
-  return unclear.empty() ? city_in(text) : unclear;
+  if (unclear.empty()) unclear = city_in(text);
+  return unclear.empty() && lower.ends_with(" time") && !is_plain_qualifier(text) ? text : unclear;
 }
 
 std::string zone_in_text(std::string_view text) {
