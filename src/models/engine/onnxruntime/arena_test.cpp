@@ -30,6 +30,9 @@ TEST(Arena, AlignsCountedAndUncountedBlocks) {
 }
 
 TEST(Arena, LeavesRoomOnAHostWhoseMemoryItsBudgetExceeds) {
+#if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)
+  GTEST_SKIP() << "a sanitizer's own memory is resident too";
+#endif
   constexpr std::size_t kLarge = 16 * kBlockBytes;
   const Bytes host = resident_bytes() + (5 * kLarge);
   MemoryClaims claims(host);
