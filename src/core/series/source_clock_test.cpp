@@ -448,6 +448,14 @@ TEST_F(SourceTimes, ANamedZoneHasItsOwnSummerTime) {
   }
 }
 
+TEST_F(SourceTimes, AZoneInWordsIsNotTheMachinesByItsInitialsAlone) {
+  ::setenv("TZ", "America/Chicago", 1);
+  ::tzset();
+  EXPECT_EQ(times_of_file({"2024-02-01 17:00"}, {}, "Time (Central Standard Time)").seconds, Seconds{kWinter});
+  for (const char* name : {"Time (China Standard Time)", "China Standard Time"})
+    EXPECT_THAT(times_of_file({"2024-02-01 17:00"}, {}, name).problem, testing::HasSubstr("set `time_zone`")) << name;
+}
+
 TEST_F(SourceTimes, ACellMayStateItsZone) {
   for (const char* cell :
        {"Fri Feb  2 00:00:00 CET 2024", "Thu Feb 01 23:00:00 UTC 2024", "2024-02-01 18:00:00 EST",
