@@ -183,9 +183,6 @@ class DispatchExecutor final : public Executor {
   std::set<Attempt*> running_;  // also those without a request
   Traffic traffic_;
   std::vector<StageReport> overtaken_;  // for the next result
-  // The open requests that a node has shed, by their numbers. Only the first queues again: later ones would take the task's share
-  // of the full node, although their results must wait for it.
-  std::map<std::uint64_t, Request*> shed_;
   bool has_lowered_quality_ = false;
   std::optional<Millis> standby_since_;
   std::optional<std::string> standby_in_use_;

@@ -97,8 +97,7 @@ class DispatchHub::Request final : public Executor::Pending {
       lock.lock();
     }
     frame_ = hub_.dispatcher_.submit(began_, owner_.task_, submission());
-    number_ = owner_.traffic_.started++;
-    ended_before_ = number_ - owner_.traffic_.in_flight++;
+    ended_before_ = owner_.traffic_.started++ - owner_.traffic_.in_flight++;
     hub_.requests_[frame_] = this;
     const std::shared_ptr<Attempt> own = hub_.step(this);
     lock.unlock();
@@ -133,10 +132,6 @@ class DispatchHub::Request final : public Executor::Pending {
       if (std::exchange(is_shortfall_, false) && owner_.options_.on_shortfall) {
         const MutexPause pause(hub_.mutex_);
         owner_.options_.on_shortfall();
-        continue;
-      }
-      if (shed_on_) {
-        changed_.wait(lock);
         continue;
       }
       hub_.adopt_unattended();
@@ -228,7 +223,7 @@ class DispatchHub::Request final : public Executor::Pending {
     attempt->request = request_;
     const std::uint8_t congested = action.is_congested ? request_.congested_quantiser : std::uint8_t{0};
     attempt->request.quantiser = at_level(request_.quantiser, action.quantiser, congested);
-    if (!owner_.options_.renews_timeout)
+    if (!owner_.options_.renews_timeout && !outlasts_shedding())
       attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - timeout_from_);
     const Contract& contract = owner_.contract_;
     // The deadline may have grown since the task's stream began.
@@ -238,7 +233,7 @@ class DispatchHub::Request final : public Executor::Pending {
     attempt->prepare(may_be_spare && (action.is_standby || exceeds_guarantee), contract.priority);
     attempt->request.urgency = urgency_of(action, *attempt);
     if (action.is_hedge) ++owner_.traffic_.hedges;
-    if (!action.is_hedge && failures_ > 0) ++owner_.traffic_.retries;
+    if (!action.is_hedge && last_error_) ++owner_.traffic_.retries;
     if (!first_route_) first_route_ = action.route;
     // Its next check has changed.
     changed_.notify_all();
@@ -260,71 +255,35 @@ class DispatchHub::Request final : public Executor::Pending {
     last_error_ = outcome.error();
     if (is_route_at_fault) ++failures_;
     if (running_ > 0) return;
-    if (!is_route_at_fault && may_run_locally_instead(route.id) && failures_++ == 0) return;
-    if (const auto other = last_error_->code == ErrorCode::kDeadlineExceeded ? route_around(route.id) : std::nullopt;
-        other && !is_route_at_fault && ++failures_ < kAttemptsMax)
-      return resubmit(*other);
-    if (may_queue_again() && !is_route_at_fault) return set_aside(route.id);
-    if (!is_route_at_fault || failures_ >= kAttemptsMax || request_.frame.is_video) return fail(*last_error_);
-    if (owner_.options_.renews_timeout) timeout_from_ = dispatch_now();
+    if (!may_retry(route.id, is_route_at_fault)) return fail(*last_error_);
+    is_shortfall_ = is_shortfall_ || outlasts_shedding();
+    if (owner_.options_.renews_timeout || outlasts_shedding()) timeout_from_ = dispatch_now();
   }
 
-  bool may_queue_again() const TIDELINE_REQUIRES(hub_.mutex_) {
-    return last_error_->reason == ErrorReason::kShed && owner_.options_.outlasts_overload && !owner_.contract_.may_drop &&
-           owner_.contract_.may_duplicate && !request_.frame.is_video;
+  bool outlasts_shedding() const {
+    return last_error_ && last_error_->reason == ErrorReason::kShed && owner_.options_.outlasts_overload &&
+           !owner_.contract_.may_drop;
   }
 
-  void set_aside(RouteId route) TIDELINE_REQUIRES(hub_.mutex_) {
-    owner_.shed_[number_] = this;
-    shed_on_ = route;
-    is_shortfall_ = true;
-    hub_.dispatcher_.withdraw(owner_.task_, frame_);
-    queue_oldest_shed();
-  }
-
-  void queue_oldest_shed() TIDELINE_REQUIRES(hub_.mutex_) {
-    Request* const oldest = owner_.shed_.empty() ? nullptr : owner_.shed_.begin()->second;
-    if (oldest == nullptr || !oldest->shed_on_) return;
-    assert_held(oldest->hub_.mutex_);
-    oldest->changed_.notify_all();
-    oldest->resubmit(*std::exchange(oldest->shed_on_, std::nullopt));
-    ++owner_.traffic_.retries;
-  }
-
-  // A server that has the plan may still refuse a request or fail on it. The frame then waits for the route without a link.
-  bool may_run_locally_instead(RouteId id) const TIDELINE_REQUIRES(hub_.mutex_) {
+  // Whether its frame stays with the dispatcher, which decides where and when it runs again.
+  bool may_retry(RouteId tried, bool is_route_at_fault) TIDELINE_REQUIRES(hub_.mutex_) {
     using enum ErrorCode;
+    const Contract& contract = owner_.contract_;
+    if (request_.frame.is_video) return false;
+    if (is_route_at_fault) return failures_ < kAttemptsMax;
+    if (!contract.may_duplicate) return false;
+    if (outlasts_shedding()) return true;
+    // The route stays in use: a server may refuse one request, and a silence is no proof that it is down.
+    if (!owner_.options_.retries || !has_local_alternative(tried)) return false;
     const ErrorCode code = last_error_->code;
-    const bool may_repeat = owner_.options_.retries && owner_.contract_.may_duplicate && !request_.frame.is_video;
-    if (!may_repeat || !owner_.contract_.deadline || (code != kOverloaded && code != kInternal && code != kPermissionDenied))
-      return false;
+    if (code == kDeadlineExceeded) return owner_.options_.renews_timeout && !contract.may_drop && ++failures_ < kAttemptsMax;
+    return contract.deadline && (code == kOverloaded || code == kInternal || code == kPermissionDenied) && failures_++ == 0;
+  }
+
+  bool has_local_alternative(RouteId id) const {
     const auto is_local = [](const auto& route) { return route->terms.link.empty(); };
     const auto tried = std::ranges::find(owner_.usable_, id, &Route::id);
     return tried != owner_.usable_.end() && !is_local(*tried) && std::ranges::any_of(owner_.usable_, is_local);
-  }
-
-  // For a request that has timed out on that route's link and must not be lost. The route stays in use: a silence is no proof
-  // that its node is down.
-  std::optional<RouteId> route_around(RouteId id) const TIDELINE_REQUIRES(hub_.mutex_) {
-    const DispatchOptions& options = owner_.options_;
-    const bool may_repeat = owner_.contract_.may_duplicate && !request_.frame.is_video;
-    if (!options.retries || !options.renews_timeout || owner_.contract_.may_drop || !may_repeat) return std::nullopt;
-    const auto silent = std::ranges::find(owner_.usable_, id, &Route::id);
-    if (silent == owner_.usable_.end() || (*silent)->terms.link.empty()) return std::nullopt;
-    const auto local = std::ranges::find_if(owner_.usable_, [](const auto& route) { return route->terms.link.empty(); });
-    return local == owner_.usable_.end() ? std::nullopt : std::optional((*local)->id);
-  }
-
-  // It has waited for a whole timeout, so it does not wait for room there.
-  void resubmit(RouteId route) TIDELINE_REQUIRES(hub_.mutex_) {
-    timeout_from_ = dispatch_now();
-    Submission again = submission();
-    again.preferred = route;
-    again.forced_at = timeout_from_;
-    hub_.dispatcher_.withdraw(owner_.task_, frame_);
-    auto entry = hub_.requests_.extract(frame_);
-    entry.key() = frame_ = hub_.dispatcher_.submit(timeout_from_, owner_.task_, again);
-    hub_.requests_.insert(std::move(entry));
   }
 
   void finish(const Attempt& winner, const Route& route, InferResponse response) TIDELINE_REQUIRES(hub_.mutex_) {
@@ -333,7 +292,6 @@ class DispatchHub::Request final : public Executor::Pending {
     if (is_overdue()) ++owner_.traffic_.lost;
     if (!owner_.overtaken_.empty()) response.overtaken = std::exchange(owner_.overtaken_, {});
     outcome_ = std::move(response);
-    if (owner_.shed_.erase(number_) > 0) queue_oldest_shed();
     if (first_route_ != route.id) {
       Millis& downtime = owner_.downtimes_[*first_route_];
       downtime = std::max(downtime, lost);
@@ -371,7 +329,6 @@ class DispatchHub::Request final : public Executor::Pending {
 
   void withdraw() TIDELINE_REQUIRES(hub_.mutex_) {
     if (running_ == 0 && outcome_ && *outcome_) return;
-    if (owner_.shed_.erase(number_) > 0) queue_oldest_shed();
     hub_.dispatcher_.withdraw(owner_.task_, frame_);
     if (inline_ && hub_.unattended_.contains(inline_->id)) hub_.adopt_unattended();
     cancel_dependents();
@@ -394,14 +351,12 @@ class DispatchHub::Request final : public Executor::Pending {
   // Guarded by the hub's mutex:
   Condition changed_;
   FrameId frame_ = 0;
-  std::uint64_t number_ = 0;  // among the owner's requests
   std::uint64_t ended_before_ = 0;
   Millis timeout_from_ = began_;
   std::shared_ptr<Attempt> inline_;
   std::uint32_t running_ = 0;
   std::uint32_t failures_ = 0;
   std::optional<RouteId> first_route_;
-  std::optional<RouteId> shed_on_;  // It has no frame in the dispatcher until it queues there again.
   std::optional<Error> last_error_;
   std::optional<Result<InferResponse>> outcome_;
   std::string news_;

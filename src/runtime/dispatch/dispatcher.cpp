@@ -262,7 +262,10 @@ class Dispatcher::Selection {
   std::optional<Candidate> frame_for(RouteState& route) const {
     if (!route.is_within_limit(now_)) return std::nullopt;
     const bool is_free = has_room(route, has_token_);
+    bool has_retry = false;
     for (const auto& [id, frame] : task_.frames) {
+      // Later retries would take the task's share of a full node, although their results must wait for the oldest.
+      if (frame.has_timed_out && std::exchange(has_retry, true)) continue;
       if (!frame.is_waiting()) continue;
       if (must_start(frame) && is_primary(frame, route)) return candidate(id, frame, route);
       if (!is_free) break;
@@ -471,6 +474,8 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
     std::erase(frame->second.tried, ended.route);
     frame->second.overdue_at = now;
   }
+  if (ending.kind == kTimeout && frame->second.is_waiting() && !task.contract.may_drop && route != task.routes.end())
+    restart(now, task, *route, frame->second);
   if (const Frame& own = frame->second; ending.kind == kDropped && own.is_waiting()) {
     const auto has_time = [&](const RouteState& other) {
       return std::ranges::count(own.tried, other.id) == 0 && now + other.least <= own.due;
@@ -490,6 +495,15 @@ void Dispatcher::end(Millis now, AttemptId attempt, const Ending& ending) {
   }
   task.newest_complete = std::max(task.newest_complete, ended.frame);
   remove(ended.task, task, ended.frame, true);
+}
+
+void Dispatcher::restart(Millis now, const Task& task, const RouteState& tried, Frame& frame) {
+  const auto local = std::ranges::find(task.routes, nullptr, &RouteState::link);
+  Submission again = frame.submission;
+  again.preferred = tried.link != nullptr && local != task.routes.end() ? local->id : tried.id;
+  again.forced_at = now;
+  again.timeout_at += now - frame.entered;
+  frame = {.submission = again, .entered = now, .due = frame.due, .has_timed_out = true};
 }
 
 void Dispatcher::withdraw(TaskId task, FrameId frame) {

@@ -98,7 +98,8 @@ class Dispatcher {
   void set_cut_ready(Millis now, TaskId task, RouteId route, std::uint32_t blocks, bool is_ready);
 
   FrameId submit(Millis now, TaskId task, const Submission& submission);
-  // Without a result, a frame that has no other attempt waits for a route that it has not tried, unless it is withdrawn.
+  // Without a result, a frame that has no other attempt waits for a route that it has not tried, unless it is withdrawn. One that
+  // has timed out and may not be dropped starts again without waiting for room, and without a link if it can.
   void end(Millis now, AttemptId attempt, const Ending& ending);
   // The frame is no longer wanted, and all its attempts are cancelled. Does nothing if it is complete.
   void withdraw(TaskId task, FrameId frame);
@@ -117,6 +118,7 @@ class Dispatcher {
     Millis overdue_at = Millis::max();  // of its latest attempt
     bool has_started = false;
     bool is_guaranteed = false;  // when it first started
+    bool has_timed_out = false;
     bool is_waiting() const { return attempts.empty(); }
   };
   struct Task {
@@ -159,6 +161,7 @@ class Dispatcher {
   void drop_replaced(Millis now, TaskId id, Task& task);
   std::optional<Candidate> choose(Millis now);
   void start(Millis now, const Candidate& chosen);
+  static void restart(Millis now, const Task& task, const RouteState& tried, Frame& frame);
   // Takes its loss from the task's account. 0: the planned quality.
   static std::uint8_t lowered_quantiser(Millis now, Task& task, const Frame& frame, const RouteState& route);
   // Returns whether there is one.

@@ -46,6 +46,21 @@ TEST_F(Decisions, AnOverdueFrameIsRepeatedOnAnIdleEngineAndItsFirstAttemptGoesOn
   EXPECT_THAT(step(350), IsEmpty());
 }
 
+TEST_F(Decisions, FramesThatTimeOutOnALinkRestartOnTheGatewayInTheirOrder) {
+  contract_ = {.guaranteed_hz = 5, .may_duplicate = false};
+  offer();
+  const FrameId older = submit(0, {.forced_at = Millis(0)}), newer = submit(0, {.forced_at = Millis(0)});
+  const std::vector<Action> sent = step(0);
+  ASSERT_THAT(sent, SizeIs(2));
+  for (const Action& action : {sent[1], sent[0]}) dispatcher_.end(Millis(5000), action.attempt, {Ending::Kind::kTimeout});
+  const Action first = only_action(5000);
+  EXPECT_EQ(std::pair(first.frame, first.route), std::pair(older, kLocal));
+  EXPECT_THAT(step(5100), IsEmpty());
+  dispatcher_.end(Millis(5200), first.attempt, {});
+  const Action second = only_action(5200);
+  EXPECT_EQ(std::pair(second.frame, second.route), std::pair(newer, kLocal));
+}
+
 TEST(EngineLaneRoom, ASecondImportantFrameQueuesOnTheNodeOnlyBesideALesserOne) {
   const EngineLane::Work important{.time = Millis(500), .latency = Millis(500), .priority = 1};
   EngineLane lane;
