@@ -11,6 +11,7 @@
 #include "control/watch/site_store.h"
 #include "core/platform/files.h"
 #include "core/platform/temp_folder.h"
+#include "planning/fleet/fleet_loader.h"
 #include "planning/task/options.h"
 #include "runtime/sinks/site_id.h"
 
@@ -241,6 +242,15 @@ TEST_F(SiteEdits, AWaitForAnotherEditCanBeInterrupted) {
   const CancelToken interrupted;
   interrupted.cancel();
   EXPECT_EQ(site::FolderEdit::begin(path("main"), interrupted).error().code, ErrorCode::kCancelled);
+}
+
+TEST_F(SiteEdits, ASinkNamesTheClassesOfAModelWithoutLabelsByNumber) {
+  ASSERT_EQ(watch({"net", {kDoor}, {}, {"{file: seen.jsonl, classes: [0]}"}}), "");
+  EXPECT_TRUE(fleet::check_sink_classes(fleet()));
+  ASSERT_EQ(watch({.sinks = {"{file: seen.jsonl, classes: [person]}"}}), "");
+  const Status checked = fleet::check_sink_classes(fleet(), nullptr, true);
+  ASSERT_FALSE(checked);
+  EXPECT_THAT(checked.error().message, testing::AllOf(HasSubstr("'person'"), HasSubstr("tideline init --labels")));
 }
 
 TEST_F(SiteEdits, SinksAreAddedChangedAndRemoved) {

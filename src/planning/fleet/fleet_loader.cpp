@@ -49,10 +49,10 @@ Status check_task_classes(const Fleet& fleet, const FleetTask& task) {
   if (!model.untrackable.empty())
     return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}': `classes` needs boxes, but the model '{}' {}", task.name,
                                                           model.name, model.untrackable)};
-  const std::vector<std::string> labels = configured_classes(model);
-  // It is damaged, or still on the hub. check_task_inputs() knows its names.
-  if (labels.empty() && !read_outline(model.file)) return {};
-  const std::vector<std::string_view> known(labels.begin(), labels.end());
+  const auto labels = configured_classes(model);
+  // check_task_inputs() knows them.
+  if (!labels) return {};
+  const std::vector<std::string_view> known(labels->begin(), labels->end());
   for (const std::string& name : task.classes)
     if ((name.empty() || name.find_first_not_of("0123456789") != std::string::npos) && std::ranges::count(known, name) == 0)
       return Error{
@@ -195,7 +195,7 @@ std::optional<Fleet> with_spare_config(const Fleet& fleet, std::size_t model) {
   return configured;
 }
 
-Status check_sink_classes(const Fleet& fleet, const Fleet* before) {
+Status check_sink_classes(const Fleet& fleet, const Fleet* before, bool is_start) {
   // A sink may serve several models, so a class needs only one of them.
   std::map<std::string, std::set<std::size_t>> models_by_class;
   for (const FleetTask& task : fleet.tasks) {
@@ -208,7 +208,7 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before) {
     for (const answers::NodeSink& sink : task.node_sinks)
       for (const std::string& name : sink.filter.classes) models_by_class[name].insert(task.model);
   }
-  std::vector<std::vector<std::string>> classes;
+  std::vector<std::optional<std::vector<std::string>>> classes;
   for (const FleetModel& model : fleet.models) classes.push_back(configured_classes(model));
   std::set<std::string> earlier;
   for (const answers::AnswerSink& sink : before != nullptr ? sinks_of(*before) : std::vector<answers::AnswerSink>())
@@ -220,12 +220,20 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before) {
         std::ranges::all_of(models, [&](std::size_t model) { return takes_signal(fleet.models[model]); }))
       continue;
     std::vector<std::string_view> known;
-    for (const std::size_t model : models) known.insert(known.end(), classes[model].begin(), classes[model].end());
-    if (name.find_first_not_of("0123456789") == std::string::npos || std::ranges::count(known, name) > 0) continue;
-    if (std::ranges::any_of(models, [&](std::size_t model) { return classes[model].empty(); })) continue;
-    errors.add(
-        Error{ErrorCode::kInvalidArgument, fmt::format("a sink filters on the class '{}', which no model of its tasks has{}",
-                                                       printable(name), instead_of(name, known))});
+    bool are_all_known = true, has_unnamed = false;
+    for (const std::size_t model : models) {
+      const auto& names = classes[model];
+      if (names) known.insert(known.end(), names->begin(), names->end());
+      are_all_known = are_all_known && names;
+      has_unnamed = has_unnamed || (names && names->empty());
+    }
+    if (!are_all_known || name.find_first_not_of("0123456789") == std::string::npos || std::ranges::contains(known, name))
+      continue;
+    if (is_start && !has_unnamed) continue;
+    errors.add(Error{ErrorCode::kInvalidArgument,
+                     fmt::format("a sink filters on the class '{}', which no model of its tasks has{}", printable(name),
+                                 has_unnamed ? "; classes without names are numbers, so add names with `tideline init --labels`"
+                                             : instead_of(name, known))});
   }
   return errors.status();
 }

@@ -29,9 +29,9 @@ Result<Fleet> load_partial_fleet(const std::string& path, const StagedPath& stag
 // there is no such file.
 std::optional<Fleet> with_spare_config(const Fleet& fleet, std::size_t model);
 
-// Refuses `classes` of sinks that would filter out every event. For `config validate` and reloads: a site that ran with such a
-// class must still start. A class that `before` has already may outlast the last camera.
-Status check_sink_classes(const Fleet& fleet, const Fleet* before = nullptr);
+// Refuses `classes` of sinks that would filter out every event. A class that `before` has already may outlast the last camera.
+// `is_start`: a site that ran with a misspelt class must still start, so only a model without any names is refused.
+Status check_sink_classes(const Fleet& fleet, const Fleet* before = nullptr, bool is_start = false);
 
 // The error that load_fleet() would return once `yaml`, which names `cluster`, has been written to `path`.
 Status check_fleet_text(std::string_view yaml, const std::string& path, const Cluster& cluster);

@@ -7,25 +7,31 @@
 
 #include "models/load/configured.h"
 #include "models/model/model_config.h"
+#include "models/model/outline.h"
 
 namespace tideline::fleet {
 namespace {
 
+bool is_number(const std::string& name) { return name.find_first_not_of("0123456789") == std::string::npos; }
+
 // An empty list has all classes, and a number may stand for any label.
 bool may_share_class(const std::vector<std::string>& one, const std::vector<std::string>& other) {
-  const auto is_number = [](const std::string& name) { return name.find_first_not_of("0123456789") == std::string::npos; };
   return one.empty() || other.empty() || std::ranges::any_of(one, is_number) || std::ranges::any_of(other, is_number) ||
          std::ranges::find_first_of(one, other) != one.end();
 }
 
 }  // namespace
 
-std::vector<std::string> configured_classes(const FleetModel& model) {
+std::optional<std::vector<std::string>> configured_classes(const FleetModel& model) {
   const auto configured = configure({.model = model.file, .config = model.config});
-  if (!configured) return {};
+  if (!configured) return std::nullopt;
   std::vector<std::string> names = configured->output ? configured->output->labels : std::vector<std::string>();
   for (const ValueSection& value : configured->named_values) names.push_back(value.name);
-  return names;
+  if (!names.empty()) return names;
+  // Boxes of text have no class, and count as `text`.
+  const bool has_classes =
+      configured->output && !std::ranges::contains(configured->output->steps, OutputKind::kTextBoxes, &OutputStep::kind);
+  return has_classes && read_outline(model.file) ? std::optional(names) : std::nullopt;
 }
 
 std::string why_sink_is_idle(const Fleet& fleet, const answers::AnswerSink& sink, const FleetTask& task) {
@@ -41,7 +47,9 @@ std::string why_sink_is_idle(const Fleet& fleet, const answers::AnswerSink& sink
     return fmt::format("has no zone {}", fmt::join(filter.zones, " or "));
   if (!may_share_class(filter.classes, task.classes.items()))
     return fmt::format("reports only {}", fmt::join(task.classes.items(), ", "));
-  if (!filter.classes.empty() && !may_share_class(filter.classes, configured_classes(model)))
+  if (filter.classes.empty()) return {};
+  if (const auto names = configured_classes(model);
+      names && (names->empty() ? std::ranges::none_of(filter.classes, is_number) : !may_share_class(filter.classes, *names)))
     return fmt::format("has no class {}", fmt::join(filter.classes, " or "));
   return {};
 }

@@ -24,10 +24,14 @@ std::vector<std::string> unknown_classes(const std::string& sink, const std::vec
   const std::vector<std::string_view> known(labels.begin(), labels.end());
   for (const std::string& name : classes) {
     const bool is_number = name.find_first_not_of("0123456789") == std::string::npos;
-    if (is_number || known.empty() || std::find(known.begin(), known.end(), name) != known.end()) continue;
+    // Boxes of text have no label.
+    if (is_number || (known.empty() && name == "text") || std::ranges::contains(known, name)) continue;
     const std::string_view near = nearest(name, known);
-    notes.push_back(fmt::format("the sink {} filters on the class '{}', which is not a label of the model{}", sink,
-                                printable(name), near.empty() ? "" : fmt::format(": did you mean '{}'?", printable(near))));
+    const std::string advice = known.empty()  ? ": it has none, so add them with `tideline init --labels`"
+                               : near.empty() ? ""
+                                              : fmt::format(": did you mean '{}'?", printable(near));
+    notes.push_back(
+        fmt::format("the sink {} filters on the class '{}', which is not a label of the model{}", sink, printable(name), advice));
   }
   return notes;
 }

@@ -156,6 +156,11 @@ struct KeepingWatcher final : EventWatcher {
   std::vector<answers::Event> events;
 };
 
+TEST(UnknownClasses, AModelWithoutLabelsHasOnlyNumbersAndText) {
+  EXPECT_THAT(unknown_classes("door", {"0", "text", "person"}, {}),
+              testing::ElementsAre(testing::AllOf(HasSubstr("'person'"), HasSubstr("init --labels"))));
+}
+
 TEST(EventPublisherTest, RoutesToTheSinksOfASourceAndToTheWatcher) {
   const auto folder = TempFolder::make("tideline-events");
   ASSERT_TRUE(folder);
