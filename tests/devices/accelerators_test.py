@@ -4,8 +4,10 @@ import os
 import re
 import unittest
 
+import numpy
+import onnx
 from device_fixture import MODEL, DeviceTest
-from harness import ROOT
+from harness import ROOT, frozen_costs
 
 RUN = ("--verify", "-n", "2", "--warmup", "1", "--timeout", "600s", "--profile-time", "0.1")
 
@@ -78,6 +80,29 @@ class Accelerators(DeviceTest):
         self.assertGreater(found["max_rel_diff"], wanted["max_rel_diff"])
         profile = self.json("profile", *MODEL, "--device", "openvino", "--time", "0.1s")
         self.assertEqual(profile["threads"], os.process_cpu_count())
+
+    def test_a_budget_takes_bfloat16_where_int8_cannot_keep_it(self):
+        """One input is so large that int8 has no steps left for the others. Costs are frozen, so any processor will do."""
+        self.enterContext(frozen_costs())
+        self.environment = os.environ | {"TIDELINE_BUDGET_SETTINGS": "frozen_quick_time=0.3",
+                                         "XDG_CACHE_HOME": str(self.folder / "cache")}
+        random = numpy.random.default_rng(1)
+        scales = numpy.float32([1e4] + [1] * 255)
+        weights = numpy.float32(random.normal(size=(256, 10))) / scales[:, None]
+        model = onnx.parser.parse_model('<ir_version: 8, opset_import: ["": 17]> net (float[1,256] x) => (float[1,10] logits) '
+                                        "{positive = Relu(x) logits = MatMul(positive, weights)}")
+        model.graph.initializer.append(onnx.numpy_helper.from_array(weights, "weights"))
+        onnx.save(model, self.folder / "net.onnx")
+        samples = numpy.float32(random.normal(size=(400, 256))) * scales
+        (self.folder / "samples").mkdir()
+        for number, sample in enumerate(samples):
+            numpy.save(self.folder / f"samples/{number:03}.npy", sample[None])
+
+        self.tideline("run", "net.onnx", "--input", "samples", "--device", "openvino", "--max-loss", "3%", "--events", "events.jsonl")
+        events = [json.loads(line) for line in (self.folder / "events.jsonl").read_text().splitlines()]
+        self.assertGreater([event.get("variant") for event in events].count("bfloat16"), len(samples) / 2)
+        found = numpy.argmax([event["answer"]["outputs"][0]["values"] for event in events], axis=1)
+        self.assertGreaterEqual(numpy.mean(found == (samples.clip(0) @ weights).argmax(axis=1)), 0.97)
 
 
 if __name__ == "__main__":
