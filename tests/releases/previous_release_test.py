@@ -14,6 +14,7 @@ import sqlite3
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 sys.path += [str(pathlib.Path(__file__).resolve().parent.parent / name) for name in ("chaos", "hub")]
 
@@ -46,6 +47,13 @@ class Site(Deployment):
         write_json(folder / "sinks.yaml", {"hook": self.http.sink(NODE_SINK)})
         self.write_site()
         self.write_model(swapped=False)
+
+    def write_model(self, swapped):
+        """With its limit of boxes. The releases have different defaults, and a node's stream goes on only in the same format."""
+        config = frames.model_config(swapped)
+        config["output"]["steps"][0]["boxes"]["candidates"] = 1000
+        with mock.patch.object(frames, "model_config", return_value=config):
+            super().write_model(swapped)
 
     def upgrade(self, *names):
         """For their next start. Commands have the version of the coordinator."""
@@ -155,10 +163,10 @@ class Upgrade(Case):
             wait_for("no issuer", lambda: "invited nodes join" in home.output)
             site.server.start(*join)
             wait_for("no node is added", lambda: "reloaded" in home.output)
-            # By these profiles and this link the server is faster.
+            # By these profiles and this link the server is faster, and its bytes are free.
             profiles = json.dumps(site.profiles("../"))
             for name, pattern, text in (("fleet", "(?=    config:)", f"    profiles: {profiles}\n"),
-                                        ("cluster", r"rtt: [^,}\n]+", "rtt: 0.1ms"),
+                                        ("cluster", r"rtt: [^,}\n]+", "rtt: 0.1ms, metered: false"),
                                         ("cluster", r"bandwidth: [^,}\n]+", "bandwidth: 1Gbit/s")):
                 file = site.folder / f"home/{name}.yaml"
                 file.write_text(re.sub(pattern, text, file.read_text()))
