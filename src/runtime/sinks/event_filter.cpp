@@ -341,7 +341,9 @@ std::vector<ZoneObjects> wanted_objects(const AnswerFilter& filter, std::vector<
 }
 
 bool wants_visit(const AnswerFilter& filter, const Visit& visit) {
-  return wants_zone(filter, visit.zone) && is_within(filter.hours, visit.start_ms) &&
+  const bool wants_place =
+      watches_whole_frame(filter) ? visit.zone == kWholeFrameZone : !visit.is_beside_zones && wants_zone(filter, visit.zone);
+  return wants_place && is_within(filter.hours, visit.start_ms) &&
          std::ranges::any_of(visit.labels, [&](const ScoredClass& label) { return is_wanted_visitor(filter, label); });
 }
 

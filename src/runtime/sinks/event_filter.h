@@ -129,5 +129,7 @@ void keep_classes(const std::vector<std::string>& classes, ModelResult& result);
 std::vector<ZoneObjects> wanted_objects(const AnswerFilter& filter, std::vector<ZoneObjects> zones);
 // Whether the filter selects the visit as it is known so far. Its start decides about `hours`, so an enter keeps its leave.
 bool wants_visit(const AnswerFilter& filter, const Visit& visit);
+// Of a sink that wants visits: it is a notification that asks for no zones, and so gets each visitor once, wherever they are.
+inline bool watches_whole_frame(const AnswerFilter& filter) { return !filter.needs_tracking(); }
 
 }  // namespace tideline::answers

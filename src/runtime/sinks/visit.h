@@ -18,7 +18,7 @@ struct Visit {
   enum class Type : std::uint8_t { kEnter, kLeave };
   Type type = Type::kEnter;
   std::string id = {};    // the same in both events, and unique
-  std::string zone = {};  // kWholeFrameZone if the task has no zones
+  std::string zone = {};  // or kWholeFrameZone
   std::uint64_t track = 0;
   std::string label = {};
   std::int64_t start_ms = 0;     // the first frame in the zone, since 1970
@@ -32,6 +32,7 @@ struct Visit {
   // it, and the leave of a visit that matches. So it pairs the two without state, whatever is reloaded in between.
   std::vector<ScoredClass> labels = {};
   std::vector<ScoredClass> earlier = {};
+  bool is_beside_zones = false;  // of the whole frame although the task has zones, and so only for watches_whole_frame()
 };
 
 inline std::string event_id_of(const Visit& visit) {

@@ -61,15 +61,21 @@ struct Scene::Step {
   const Event& frame;
   const std::vector<Zone>& zones;
   const Detections& result;
+  bool has_whole_frame = false;  // as one more zone, after the others
   double start_score = 0;
   std::int64_t gap_ms = 0;  // since the previous frame
   std::optional<bool> may_keep_picture = {};
   std::vector<Event> events = {};
 
-  std::string zone_name(std::size_t zone) const { return zones.empty() ? std::string(kWholeFrameZone) : zones[zone].name; }
+  bool is_whole_frame(std::size_t zone) const { return zone == zones.size(); }
+  std::string zone_name(std::size_t zone) const { return is_whole_frame(zone) ? std::string(kWholeFrameZone) : zones[zone].name; }
+  bool has_zone_of(const Visit& visit) const {
+    return visit.is_beside_zones ? has_whole_frame && !zones.empty() : has_zone(zones, visit.zone);
+  }
 };
 
-std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, SteadyTime arrived, double start_score) {
+std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, SteadyTime arrived, double start_score,
+                              bool adds_whole_frame) {
   Detections result = std::get<Detections>(*frame.result);
   Detections::Frame& image = result.frames.front();
   // A recording has no clock that could be stepped, and the speed at which it is read must not change its gaps.
@@ -83,8 +89,13 @@ std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, Stea
     for (const Zone& zone : zones)
       if (distance_of(box, zone, image.size) == 0) box.zones.push_back(zone.name);
 
-  Step step{.frame = frame, .zones = zones, .result = result, .start_score = start_score, .gap_ms = time_ms_ - before_ms};
-  const std::size_t zone_count = std::max<std::size_t>(zones.size(), 1);
+  Step step{.frame = frame,
+            .zones = zones,
+            .result = result,
+            .has_whole_frame = zones.empty() || adds_whole_frame,
+            .start_score = start_score,
+            .gap_ms = time_ms_ - before_ms};
+  const std::size_t zone_count = zones.size() + (step.has_whole_frame ? 1 : 0);
   open_unrefuted(step);
   close_ended(step);
   for (const Track& track : tracker_.tracks())
@@ -92,12 +103,14 @@ std::vector<Event> Scene::see(Event& frame, const std::vector<Zone>& zones, Stea
 
   frame.has_zones = !zones.empty();
   frame.zones.clear();
-  for (std::size_t zone = 0; zone < zone_count; ++zone) frame.zones.push_back({.zone = step.zone_name(zone)});
+  for (std::size_t zone = 0; zone < std::max<std::size_t>(zones.size(), 1); ++zone)
+    frame.zones.push_back({.zone = step.zone_name(zone)});
   last_.reset();
   is_slow_ = !frame.position_ms && frame.latency > Millis(kSparseGapMs);
   for (const auto& [key, stay] : stays_) {
     if (!stay.is_open() && stay.unconfirmed_id.empty()) continue;
-    if (stay.is_open()) std::ranges::find(frame.zones, key.second, &answers::ZoneObjects::zone)->objects.push_back(stay.label);
+    if (stay.is_open() && !stay.visit.is_beside_zones)
+      std::ranges::find(frame.zones, key.second, &answers::ZoneObjects::zone)->objects.push_back(stay.label);
     if (!last_)
       last_ = Event{
           .task = frame.task, .source = frame.source, .taken_ms = frame.taken_ms, .number = frame.number, .nodes = frame.nodes};
@@ -143,7 +156,7 @@ void Scene::move_stays_to(const Track& track) {
 
 void Scene::open_unrefuted(Step& step) {
   for (auto& [key, stay] : stays_) {
-    if (step.gap_ms <= kSparseGapMs || !has_zone(step.zones, key.second)) stay.unconfirmed_id.clear();
+    if (step.gap_ms <= kSparseGapMs || !step.has_zone_of(stay.visit)) stay.unconfirmed_id.clear();
     if (!stay.unconfirmed_id.empty()) step.events.push_back(enter_unconfirmed(stay, step.frame));
   }
 }
@@ -159,7 +172,7 @@ Event Scene::enter_unconfirmed(Stay& stay, const Event& frame) {
 void Scene::close_ended(Step& step) {
   for (auto entry = stays_.begin(); entry != stays_.end();) {
     auto& [key, stay] = *entry;
-    const bool has_its_zone = has_zone(step.zones, key.second);
+    const bool has_its_zone = step.has_zone_of(stay.visit);
     if (has_its_zone && std::ranges::binary_search(tracker_.tracks(), key.first, {}, &Track::id)) {
       ++entry;
       continue;
@@ -174,12 +187,15 @@ void Scene::follow(const Track& track, std::size_t zone, Step& step) {
   const Detections::Frame& image = step.result.frames.front();
   const Detection& box = image.boxes[*track.box];
   const StayKey key{track.id, step.zone_name(zone)};
-  const bool is_inside = step.zones.empty() || std::ranges::find(box.zones, key.second) != box.zones.end();
+  const bool is_inside = step.is_whole_frame(zone) || std::ranges::find(box.zones, key.second) != box.zones.end();
   auto entry = stays_.find(key);
   if (entry == stays_.end()) {
     if (!is_inside) return;
     entry = stays_.try_emplace(key).first;
-    entry->second.visit = {.zone = key.second, .track = track.id, .start_ms = step.frame.taken_ms};
+    entry->second.visit = {.zone = key.second,
+                           .track = track.id,
+                           .start_ms = step.frame.taken_ms,
+                           .is_beside_zones = step.is_whole_frame(zone) && !step.zones.empty()};
     entry->second.source = step.frame.source;
     entry->second.first_ms = time_ms_;
   }
@@ -206,7 +222,7 @@ void Scene::follow(const Track& track, std::size_t zone, Step& step) {
   visit.end_ms = visit.start_ms + (time_ms_ - stay.first_ms);
   keep_if_best(stay, box, step);
   if (!stay.is_open()) {
-    if (!is_computed || (!step.zones.empty() && time_ms_ - stay.first_ms < step.zones[zone].min_stay_ms)) return;
+    if (!is_computed || (!step.is_whole_frame(zone) && time_ms_ - stay.first_ms < step.zones[zone].min_stay_ms)) return;
     // A node and the coordinator that fetches its results arrive at the same id.
     std::string id = fmt::format("{}-{:x}-{:x}", step.frame.id, *track.box, zone);
     if (!stay.is_certain) {

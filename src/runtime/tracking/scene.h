@@ -27,9 +27,10 @@ class Scene {
  public:
   // Adds tracks, zones and counts to the event of a frame, and returns the enters and leaves that it causes. `zones` may differ
   // from call to call. `arrived` is used only where the source's clock stands still or is stepped.
+  // `adds_whole_frame`: also with zones, the whole frame has visits.
   // REQUIRES: boxes_of(*frame.result), and frame.id is unique.
   std::vector<answers::Event> see(answers::Event& frame, const std::vector<Zone>& zones, SteadyTime arrived,
-                                  double start_score = answers::kVisitScore);
+                                  double start_score = answers::kVisitScore, bool adds_whole_frame = false);
   // The leaves of all open visits, at `time_ms` since 1970. Objects that are seen afterwards are new.
   std::vector<answers::Event> end(std::string_view reason, std::int64_t time_ms);
   // The enters of objects that the last frame alone has shown, once no frame is expected that could refute them.

@@ -119,7 +119,8 @@ void TrackingStep::see(answers::Event& event, const std::vector<Zone>& zones, co
     if (source->heard && gap.count() > 0 && gap < kGapMax) source->gaps = {gap, source->gaps[0]};
     source->heard = now;
     change_sinks(*source, sinks);
-    publish(source->scene.see(event, zones, now, start_score_for(sinks)), *source);
+    const bool adds_whole_frame = std::ranges::any_of(sinks, answers::watches_whole_frame, &answers::AnswerSink::filter);
+    publish(source->scene.see(event, zones, now, start_score_for(sinks), adds_whole_frame), *source);
     return;
   }
 }
@@ -130,13 +131,15 @@ void TrackingStep::publish(const std::vector<answers::Event>& events, const Sour
     const bool is_enter = event.visit->type == answers::Visit::Type::kEnter;
     if (is_enter) add_to_journal(event, source.sinks);
     host_.publish(event, source.sinks);
+    if (event.visit->is_beside_zones) continue;
     if (host_.watch) host_.watch(event, !source.sinks.empty());
     if (journal_ && !is_enter) note_leave(event);
   }
 }
 
 void TrackingStep::add_to_journal(const answers::Event& enter, const Sinks& sinks) {
-  if (!journal_) return;
+  // Notifications are owed no leave after a crash.
+  if (!journal_ || enter.visit->is_beside_zones) return;
   std::vector<std::string> destinations;
   for (const answers::AnswerSink& sink : sinks)
     if (answers::wants_visit(sink.filter, *enter.visit)) destinations.push_back(answers::destination_of(sink, store_).key);

@@ -708,6 +708,29 @@ TEST_F(TrackingStepTest, SinksThatComeAndGoGetBothEvents) {
     EXPECT_THAT(visits_for({}, its_events), ElementsAre("enter person drive", "leave person drive stopped")) << file;
 }
 
+TEST_F(TrackingStepTest, AZoneLimitsOnlyTheNotificationsThatAskForIt) {
+  using enum answers::AnswerSink::Format;
+  const TrackingStep::Sinks all{{.target = "anywhere", .format = kNtfy},
+                                {.target = "drive", .format = kNtfy, .filter = {.zones = {"drive"}}},
+                                {.target = "visits", .filter = {.visits = true}}};
+  std::map<std::string, std::vector<std::string>> entered;
+  const auto note = [&](const std::string& receiver, const Event& event) {
+    if (event.visit->type == answers::Visit::Type::kEnter) entered[receiver].push_back(event.visit->zone);
+  };
+  const auto publish = [&](const Event& event, const TrackingStep::Sinks& wanted) {
+    for (const answers::AnswerSink& sink : wanted)
+      if (answers::EventFilter(sink.filter, sink.notifies()).pass(event)) note(sink.target, event);
+  };
+  TrackingStep step({.publish = publish, .watch = [&](const Event& event, bool) { note("dashboard", event); }}, "");
+  for (const int second : {1, 2, 3}) {
+    Event event = frame_at(1'000 * std::int64_t{second}, {person_at(100), person_at(700)});
+    step.see(event, kDrive, all, start);
+    EXPECT_EQ(event.zones.size(), 1U);
+  }
+  EXPECT_THAT(entered["anywhere"], ElementsAre("frame", "frame"));
+  for (const char* receiver : {"drive", "visits", "dashboard"}) EXPECT_THAT(entered[receiver], ElementsAre("drive")) << receiver;
+}
+
 TEST_F(TrackingStepTest, GatewaysThatShareACameraShareItsVisits) {
   for (const bool are_node_cameras : {false, true}) {
     events.clear();
