@@ -124,8 +124,8 @@ TEST_F(Tls, APlainNodeIsRecognised) {
   });
   const auto connection = dial(caller_);
   ASSERT_FALSE(connection);
-  EXPECT_EQ(connection.error().code, ErrorCode::kUnauthenticated);
-  EXPECT_THAT(connection.error().message, HasSubstr("does not use TLS"));
+  EXPECT_EQ(connection.error().reason, ErrorReason::kOtherVersion);
+  EXPECT_THAT(connection.error().message, HasSubstr("speaks protocol 1"));
   EXPECT_THAT(connection.error().fix, HasSubstr("upgrade.md"));
   node.wait();
 }

@@ -53,9 +53,8 @@ Error TlsConnection::with_admission(const Error& error, LinkTrust& link_trust) {
 Status TlsConnection::check_first_byte(std::byte first, SteadyTime deadline) {
   if (first == kHandshakeRecord || first == kAlertRecord) return {};
   if (first != kPlainHello) return Error{ErrorCode::kUnauthenticated, fmt::format("{} does not speak TLS", peer())};
-  if (side_ == trust::Side::kClient)
-    return with_fix({ErrorCode::kUnauthenticated, fmt::format("{} does not use TLS", peer())},
-                    "update Tideline there (docs/operate/upgrade.md)");
+  // Since protocol 2, every node responds to TLS.
+  if (side_ == trust::Side::kClient) return wire::other_version(peer(), 1);
   // A refusal in the plain protocol.
   const Error refusal = with_fix({ErrorCode::kUnauthenticated, "it requires TLS"},
                                  "use --trust FOLDER with a certificate of its authority, or give both ends the same --open-to");
