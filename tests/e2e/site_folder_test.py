@@ -17,7 +17,7 @@ import urllib.request
 import wave
 
 import onnx.parser
-from harness import BINARY, own_loopback_address
+from harness import BINARY, own_loopback_address, write_json
 from watch_test import PASSWORD, QUICK, TESTS, TIMEOUT_S, Commands, MockHub, reader_files
 
 # isort: split
@@ -97,6 +97,20 @@ class Sites(Commands):
         findings = json.loads(doctor.communicate(timeout=TIMEOUT_S)[0])["findings"]
         self.assertEqual([finding["message"] for finding in findings if finding["check"] == "task"],
                          ["3 of 200 requests so far were late or dropped"])
+
+    def test_doctor_and_a_start_judge_an_inferred_configuration_alike(self):
+        model = onnx.load(self.folder / "yolov8n.onnx")
+        model.metadata_props.remove(next(entry for entry in model.metadata_props if entry.key == "names"))
+        onnx.save(model, self.folder / "nameless.onnx")
+        node = self.new_node("gateway").start()
+        write_json(self.folder / "cluster.yaml",
+                   {"version": 2, "nodes": [{"name": "gateway", "tier": "edge", "address": node.address}]})
+        write_json(self.folder / "fleet.yaml", {
+            "version": 1, "cluster": "cluster.yaml", "events": [{"file": "events.jsonl", "classes": ["person"]}],
+            "models": [{"name": "objects", "file": "nameless.onnx", "input": "photo.jpg"}],
+            "tasks": [{"name": "door", "model": "objects", "rate": "1/s", "deadline": "10s"}]})
+        self.refused("tideline init --labels", "fleet", "up", "fleet.yaml", *OFF)
+        self.assertIn("tideline init --labels", self.tideline("doctor", "fleet.yaml", exit_code=None).stdout)
 
     def test_the_default_detector_in_a_site_that_grows_and_moves(self):
         self.environment |= reader_files.publish_default_detector(self.enterContext(MockHub()))

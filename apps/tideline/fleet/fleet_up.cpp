@@ -108,7 +108,7 @@ Result<fleet::CoordinatorSetup> load_setup(const Context& context, const UpArgum
   TIDELINE_TRY(const Millis switch_interval, parse_seconds(arguments.switch_interval));
   TIDELINE_TRY(const std::string text, read_file(arguments.file, limits::kYamlFileBytesMax));
   TIDELINE_TRY(fleet::Fleet parsed, host.load_fleet(stop, nullptr, choose));
-  TIDELINE_CHECK_OK(fleet::check_sink_classes(parsed, running, running == nullptr));
+  if (running != nullptr) TIDELINE_CHECK_OK(fleet::check_sink_classes(parsed, running));
   if (running != nullptr) parsed = fleet::with_node_indices_of(running->cluster, std::move(parsed));
   auto files = std::make_shared<const fleet::SiteFiles>(fleet::stamp_files(arguments.file, parsed));
   const std::string state = state_of(arguments);

@@ -14,6 +14,7 @@
 #include "control/coordinator/control.h"
 #include "control/doctor/checks.h"
 #include "control/doctor/fleet_limits.h"
+#include "control/launch/fleet_load.h"
 #include "control/site/folder.h"
 #include "control/site/invitation_ledger.h"
 #include "control/site/invitations.h"
@@ -133,13 +134,18 @@ std::vector<AnswerSink> distinct_sinks(const fleet::Fleet& fleet) {
 }
 
 void check_models(fleet::Fleet fleet, Report& report, const Control& control) {
+  std::vector<FoundConfig> inferred(fleet.models.size());
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
     fleet::FleetModel& model = fleet.models[m];
     const auto load = [&]() -> Status {
       TIDELINE_CHECK_OK(hub::resolve_in_place(model.file, control));
       const auto is_group = [&](const fleet::FleetTask& task) { return task.model == m && !task.devices.empty(); };
-      // The coordinator infers a missing configuration, and takes the model of a group apart.
-      if (model.config.empty() || std::ranges::any_of(fleet.tasks, is_group)) {
+      // The coordinator takes the model of a group apart.
+      const bool is_of_group = std::ranges::any_of(fleet.tasks, is_group);
+      if (!is_of_group) {
+        TIDELINE_TRY(inferred[m], fleet::infer_config({.control = control}, fleet, m));
+      }
+      if (model.config.empty() || is_of_group) {
         TIDELINE_CHECK_OK(Model::load(model.file));
       } else {
         TIDELINE_TRY(const LoadedModel loaded, fleet::load_model_of(fleet, m, control));

@@ -43,25 +43,12 @@ Status fetch_fleet_models(const TaskCaller& caller, Fleet& fleet) {
   return {};
 }
 
-// For each model without a config whose frames are images.
 Result<std::vector<FoundConfig>> infer_configs(const TaskCaller& caller, Fleet& fleet) {
   std::vector<FoundConfig> found;
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
-    FleetModel& model = fleet.models[m];
-    if (!model.config.empty() || model.is_private) continue;
-    if (const Status used = check_noise_is_used(model.file, model.config); !used)
-      return in_model_files(with_context(used.error(), fmt::format("model '{}'", model.name)), model);
-    const std::string photo = first_image(model.input);
-    const bool has_cameras = std::ranges::any_of(fleet.tasks, [&](const FleetTask& task) {
-      return task.model == m && task.frames.kind != FrameOrigin::Kind::kModel && !task.frames.has_readings();
-    });
-    // A model with an array as its sample takes arrays, which need no model.yaml.
-    if (photo.empty() && (!has_cameras || (!model.input.empty() && is_array_file(model.input)))) continue;
-    ModelArguments named{.model = model.file};
-    auto config = FoundConfig::for_pictures(caller, named, photo);
-    if (!config) return in_model_files(config.error(), model);
+    auto config = infer_config(caller, fleet, m);
+    if (!config) return in_model_files(config.error(), fleet.models[m]);
     found.push_back(std::move(*config));
-    model.config = named.config;
   }
   return found;
 }
@@ -229,10 +216,28 @@ void note_invertible_cuts(const TaskCaller& caller, const Fleet& fleet, const Fl
 
 }  // namespace
 
+Result<FoundConfig> infer_config(const TaskCaller& caller, Fleet& fleet, std::size_t number) {
+  FleetModel& model = fleet.models[number];
+  if (!model.config.empty() || model.is_private) return FoundConfig();
+  if (const Status used = check_noise_is_used(model.file, model.config); !used)
+    return with_context(used.error(), fmt::format("model '{}'", model.name));
+  const std::string photo = first_image(model.input);
+  const bool has_cameras = std::ranges::any_of(fleet.tasks, [&](const FleetTask& task) {
+    return task.model == number && task.frames.kind != FrameOrigin::Kind::kModel && !task.frames.has_readings();
+  });
+  // A model with an array as its sample takes arrays, which need no model.yaml.
+  if (photo.empty() && (!has_cameras || (!model.input.empty() && is_array_file(model.input)))) return FoundConfig();
+  ModelArguments named{.model = model.file};
+  TIDELINE_TRY(FoundConfig found, FoundConfig::for_pictures(caller, named, photo));
+  model.config = named.config;
+  return found;
+}
+
 Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Profiling profiling, double profile_seconds) {
   TIDELINE_CHECK_OK(fetch_fleet_models(caller, fleet));
   TIDELINE_TRY(FleetGroups groups, take_groups(caller, fleet, profiling == Profiling::kLocal, profile_seconds));
   TIDELINE_TRY(auto found, infer_configs(caller, fleet));
+  TIDELINE_CHECK_OK(check_sink_classes(fleet, nullptr, true));
   TIDELINE_CHECK_OK(load_private_parts(caller, fleet, profiling == Profiling::kLocal));
   TIDELINE_CHECK_OK(load_lossy_options(fleet));
   TIDELINE_TRY(AddedProfiles added, add_missing_profiles(caller, fleet, profiling, profile_seconds));

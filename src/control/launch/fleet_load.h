@@ -27,6 +27,9 @@ struct LoadedFleet {
   std::vector<PendingProfiles> pending;
 };
 
+// Gives the model a config if it has none and its frames are images. REQUIRES: its file is not on the hub.
+Result<FoundConfig> infer_config(const TaskCaller& caller, Fleet& fleet, std::size_t number);
+
 // `profiling` and `profile_seconds`: as add_missing_profiles() has them.
 Result<LoadedFleet> load_fleet_to_run(const TaskCaller& caller, Fleet fleet, Profiling profiling, double profile_seconds);
 // The same for a coordinator: its fleet, models, profiles and plan options. The weights are moved to a nameless file in
