@@ -49,7 +49,8 @@ struct DispatchOptions {
   bool retries = true;
   // Each attempt has the request's whole timeout, and so has each wait for a route.
   bool renews_timeout = false;
-  // Retries shed requests without limit, each time with a new timeout. For tasks without a waiting caller.
+  // For tasks without a waiting caller. Shed requests are retried without limit, each time with a new timeout, and those that
+  // time out on a route without a link are retried with a longer one.
   bool outlasts_overload = false;
   // The first request that succeeds also runs on the standbys, as spare work, so that their engines are warm when needed.
   bool warms_standbys = false;
@@ -183,6 +184,7 @@ class DispatchExecutor final : public Executor {
   std::set<Attempt*> running_;  // also those without a request
   Traffic traffic_;
   std::vector<StageReport> overtaken_;  // for the next result
+  Nanos local_timeout_{0};  // twice the last one that was too short for a route without a link, until that is quick again
   bool has_lowered_quality_ = false;
   std::optional<Millis> standby_since_;
   std::optional<std::string> standby_in_use_;

@@ -210,6 +210,22 @@ TEST(DispatchExecutor, ARequestThatAFullEngineShedsQueuesAgainUnlessACallerWaits
   }
 }
 
+TEST(DispatchExecutor, AGatewayThatIsSlowerThanTheTimeoutGetsMoreTimeUnlessACallerWaits) {
+  using namespace std::chrono_literals;
+  for (const bool outlasts : {true, false}) {
+    std::vector<Nanos> timeouts;
+    const auto takes_five_minutes = [&](const InferRequest& request) -> Result<InferResponse> {
+      timeouts.push_back(request.timeout);
+      if (request.timeout < 5min) return Error{ErrorCode::kDeadlineExceeded, "the deadline passed in the engine"};
+      return InferResponse();
+    };
+    DispatchExecutor dispatching(hub(), {.renews_timeout = true, .outlasts_overload = outlasts});
+    dispatching.offer({}, {route(1, takes_five_minutes)});
+    EXPECT_EQ(dispatching.run({.timeout = 2min}).has_value(), outlasts);
+    EXPECT_EQ(timeouts, (outlasts ? std::vector<Nanos>{2min, 4min, 8min} : std::vector<Nanos>{2min}));
+  }
+}
+
 TEST(DispatchExecutor, ShedRequestsQueueAgainOneAtATime) {
   std::array<std::atomic<int>, 2> attempts{};
   std::promise<void> has_older_queued_again, has_newer_started;

@@ -223,12 +223,13 @@ class DispatchHub::Request final : public Executor::Pending {
     attempt->request = request_;
     const std::uint8_t congested = action.is_congested ? request_.congested_quantiser : std::uint8_t{0};
     attempt->request.quantiser = at_level(request_.quantiser, action.quantiser, congested);
-    if (!owner_.options_.renews_timeout && !outlasts_shedding())
+    if (!owner_.options_.renews_timeout && !outlasts_timeout())
       attempt->request.timeout -= std::chrono::duration_cast<Nanos>(attempt->began - timeout_from_);
     const Contract& contract = owner_.contract_;
     // The deadline may have grown since the task's stream began.
     if (owner_.options_.renews_timeout && contract.deadline)
       attempt->request.timeout = std::max<Nanos>(attempt->request.timeout, std::chrono::ceil<Nanos>(*contract.deadline));
+    if (must_finish() && terms.link.empty()) attempt->request.timeout = std::max(attempt->request.timeout, owner_.local_timeout_);
     const bool exceeds_guarantee = !action.is_guaranteed && contract.may_drop && contract.guaranteed_hz > 0;
     attempt->prepare(may_be_spare && (action.is_standby || exceeds_guarantee), contract.priority);
     attempt->request.urgency = urgency_of(action, *attempt);
@@ -254,15 +255,18 @@ class DispatchHub::Request final : public Executor::Pending {
     if (was_refused || (attempt.is_promoted && !is_route_at_fault)) return;
     last_error_ = outcome.error();
     if (is_route_at_fault) ++failures_;
+    if (outlasts_timeout() && last_error_->reason != ErrorReason::kShed && is_local(route.id))
+      owner_.local_timeout_ = 2 * std::min<Nanos>(attempt.request.timeout, Nanos(limits::kRequestDeadlineMax) / 2);
     if (running_ > 0) return;
     if (!may_retry(route.id, is_route_at_fault)) return fail(*last_error_);
-    is_shortfall_ = is_shortfall_ || outlasts_shedding();
-    if (owner_.options_.renews_timeout || outlasts_shedding()) timeout_from_ = dispatch_now();
+    is_shortfall_ = is_shortfall_ || outlasts_timeout();
+    if (owner_.options_.renews_timeout || outlasts_timeout()) timeout_from_ = dispatch_now();
   }
 
-  bool outlasts_shedding() const {
-    return last_error_ && last_error_->reason == ErrorReason::kShed && owner_.options_.outlasts_overload &&
-           !owner_.contract_.may_drop;
+  bool must_finish() const { return owner_.options_.outlasts_overload && !owner_.contract_.may_drop; }
+  bool outlasts_timeout() const {
+    return must_finish() && last_error_ &&
+           (last_error_->reason == ErrorReason::kShed || last_error_->code == ErrorCode::kDeadlineExceeded);
   }
 
   // Whether its frame stays with the dispatcher, which decides where and when it runs again.
@@ -272,7 +276,8 @@ class DispatchHub::Request final : public Executor::Pending {
     if (request_.frame.is_video) return false;
     if (is_route_at_fault) return failures_ < kAttemptsMax;
     if (!contract.may_duplicate) return false;
-    if (outlasts_shedding()) return true;
+    if (outlasts_timeout() && last_error_->reason == ErrorReason::kShed) return true;
+    if (is_local(tried)) return outlasts_timeout() && ++failures_ < kAttemptsMax;
     // The route stays in use: a server may refuse one request, and a silence is no proof that it is down.
     if (!owner_.options_.retries || !has_local_alternative(tried)) return false;
     const ErrorCode code = last_error_->code;
@@ -280,10 +285,13 @@ class DispatchHub::Request final : public Executor::Pending {
     return contract.deadline && (code == kOverloaded || code == kInternal || code == kPermissionDenied) && failures_++ == 0;
   }
 
-  bool has_local_alternative(RouteId id) const {
-    const auto is_local = [](const auto& route) { return route->terms.link.empty(); };
-    const auto tried = std::ranges::find(owner_.usable_, id, &Route::id);
-    return tried != owner_.usable_.end() && !is_local(*tried) && std::ranges::any_of(owner_.usable_, is_local);
+  bool is_local(RouteId id) const {
+    return std::ranges::any_of(owner_.usable_, [&](const auto& route) { return route->id == id && route->terms.link.empty(); });
+  }
+
+  bool has_local_alternative(RouteId tried) const {
+    return std::ranges::contains(owner_.usable_, tried, &Route::id) &&
+           std::ranges::any_of(owner_.usable_, [](const auto& route) { return route->terms.link.empty(); });
   }
 
   void finish(const Attempt& winner, const Route& route, InferResponse response) TIDELINE_REQUIRES(hub_.mutex_) {
@@ -292,6 +300,7 @@ class DispatchHub::Request final : public Executor::Pending {
     if (is_overdue()) ++owner_.traffic_.lost;
     if (!owner_.overtaken_.empty()) response.overtaken = std::exchange(owner_.overtaken_, {});
     outcome_ = std::move(response);
+    if (is_local(route.id) && dispatch_now() - winner.began < timeout() / 2) owner_.local_timeout_ = {};
     if (first_route_ != route.id) {
       Millis& downtime = owner_.downtimes_[*first_route_];
       downtime = std::max(downtime, lost);
