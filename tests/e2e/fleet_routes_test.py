@@ -114,6 +114,31 @@ class FleetRoutes(unittest.TestCase):
             self.wait_for(f"not on {node}", lambda node=node: self.task(node)["nodes"] == [node])
         self.check_events()
 
+    def test_frames_of_standard_input_that_are_on_a_dying_server_are_sent_again(self):
+        self.fleet["models"][0]["frames"] = "stdin"
+        del self.door["frames"]
+        self.door["node"] = "server"
+        self.write({"gateway": "edge", "server": "cloud"})
+        gateway, server, coordinator = (self.site.services[name] for name in ("gateway", "server", "coordinator"))
+        gateway.start()
+        server.start()
+        pipe = coordinator.start(has_input=True).process.stdin.buffer
+
+        def send(*numbers):
+            pipe.write(b"".join(frames.jpeg(CAMERA, number) for number in numbers))
+            pipe.flush()
+
+        send(1, 2)
+        self.wait_for("no result", self.events)
+        server.signal(signal.SIGSTOP)
+        send(3, 4, 5, 6)
+        self.wait_for("no frame is in flight", lambda: self.task("door")["frames"]["read"] >= 5)
+        server.stop(signal.SIGKILL)
+        self.wait_for("not down", lambda: self.task("door")["state"] == "down")
+        server.start()
+        self.wait_for("the last frame has no result", lambda: frames.frame_of(self.events()[-1]) == 6)
+        self.assertEqual([frames.frame_of(event) for event in self.events()], [1, 2, 3, 4, 5, 6])
+
     def test_a_power_budget_binds_a_running_fleet(self):
         """The whole task takes over 10/s * 40 ms * 1.05 * 10 W = 4.2 W of the gateway, which has 2.2 W above idle."""
         profile = json.loads((self.folder / "gateway.profile.json").read_text())

@@ -100,13 +100,13 @@ Result<std::shared_ptr<FrameFeed>> TaskFeeds::feed_of(const FleetTask& task, con
   const auto context = [&] { return fmt::format("task '{}'", task.name); };
   TIDELINE_CHECK_OK(check_model_takes_frames(task, *inputs.loaded));
   if (task.frames.kind == FrameOrigin::Kind::kCrops) return std::shared_ptr<FrameFeed>(crop_feed(task.name));
-  if (task.frames.kind == FrameOrigin::Kind::kModel) {
-    if (inputs.frames) inputs.frames->set_gap_max(camera::frame_gap_max(camera::kDefaultTimeout, task.rate_hz));
-    return std::shared_ptr<FrameFeed>(inputs.frames);
-  }
-  if (task.frames.kind == FrameOrigin::Kind::kListen) return posted_.feed_of(task, inputs);
   const auto rule = drop_rule_from(task.drop);
   const DropRule drop = rule ? *rule : DropRule::kNone;
+  if (task.frames.kind == FrameOrigin::Kind::kModel) {
+    if (inputs.frames) inputs.frames->set_gap_max(camera::frame_gap_max(camera::kDefaultTimeout, task.rate_hz));
+    return drop == DropRule::kNone ? inputs.kept_frames : std::shared_ptr<FrameFeed>(inputs.frames);
+  }
+  if (task.frames.kind == FrameOrigin::Kind::kListen) return posted_.feed_of(task, inputs);
   if (task.frames.kind == FrameOrigin::Kind::kReadings) {
     const ReadingFeedOptions options{.rate_hz = task.rate_hz, .drop = drop};
     series::ReadingSource source = task.frames.readings;

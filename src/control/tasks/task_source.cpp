@@ -29,6 +29,7 @@
 #include "runtime/executors/private_executor.h"
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/pipeline/live_source.h"
+#include "runtime/pipeline/retrying_feed.h"
 #include "runtime/pipeline/stored_feed.h"
 
 namespace tideline::fleet {
@@ -191,6 +192,7 @@ Result<ModelInputs> read_inputs(const FleetModel& model, const LoadedModel& load
     TIDELINE_TRY(inputs.frames, FramePipe::open(STDIN_FILENO, [&loaded](const std::string& frame) {
                    return read_input_bytes(loaded, frame, "a frame on standard input");
                  }));
+    inputs.kept_frames = std::make_shared<RetryingFeed>(inputs.frames, !loaded.chain.state.empty());
   }
   if (!verify) return inputs;
   const std::vector<GatedExit> exits = gated_exits(loaded);
@@ -298,6 +300,7 @@ bool TaskSource::may_drop(bool is_lowered) const {
   if (dynamic_cast<PostedFrames*>(feed_.get()) != nullptr || dynamic_cast<CropFeed*>(feed_.get()) != nullptr) return false;
   // A queue applies the task's drop rule itself, and with `none` nothing else may drop its frames.
   if (feed_ && feed_->counts_every_frame()) return is_lowered && task_.drop != "none";
+  if (feed_ && feed_ == inputs_.kept_frames) return false;
   if (is_lowered) return true;
   // A dropped frame would reset the state, which must outlast the backlog of a fail-over.
   if (!inputs_.loaded->chain.state.empty() || reads_whole_video(task_)) return false;
@@ -365,8 +368,8 @@ std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTi
   if (pace.gap) options.gap = [gap = pace.gap] { return std::chrono::duration_cast<Nanos>(gap()); };
   if (feed_) {
     if (inputs_.publisher) options.must_wait = inputs_.publisher->wait_rule(events_);
-    if (auto* const pipe = dynamic_cast<FramePipe*>(feed_.get())) {
-      pipe->set_rule(options.drop);
+    if (feed_ == inputs_.frames || feed_ == inputs_.kept_frames) {
+      inputs_.frames->set_rule(options.drop);
     } else {
       // A camera has its own phase and its own clock.
       options.rate_per_s = task_.rate_hz * task_.sources[source_].share * timing.times_rate;
@@ -437,9 +440,9 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
   if (!done.response) {
     // The count of lost windows outlives a restart, and `last_failure` does not.
     if (done.ticket && sink.retried)
-      loss_log_.log(LogLevel::kWarning,
-                    fmt::format("task '{}' has lost a {}: {}", task_.name, reads_whole_video(task_) ? "frame" : "window",
-                                done.response.error().message));
+      loss_log_.log(LogLevel::kWarning, fmt::format("task '{}' has lost a {}: {}", task_.name,
+                                                    reads_whole_video(task_) || feed_ == inputs_.kept_frames ? "frame" : "window",
+                                                    done.response.error().message));
     if (!done.request.cancel.cancelled() || done.response.error().code != ErrorCode::kCancelled)
       sink.failed(done.response.error());
     // Unlike a camera's frame, a window that was in flight when its task stopped is not replaced by the next one.

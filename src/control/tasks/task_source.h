@@ -42,6 +42,7 @@ struct ModelInputs {
   const LoadedModel* loaded = nullptr;        // must outlive this
   std::shared_ptr<EventPublisher> publisher;  // null: no events
   std::shared_ptr<FramePipe> frames;          // of a model whose frames come on standard input; `values` are what they are like
+  std::shared_ptr<FrameFeed> kept_frames;     // the same, each kept until it has its result
   std::string left_out;                       // for people: which files of its folder are not sent, and why; empty: all are
   bool other_engine = false;                  // as compare() takes it
   std::shared_ptr<const PrivateParts> private_parts = nullptr;  // as FleetModel has them
