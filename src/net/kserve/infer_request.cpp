@@ -20,6 +20,9 @@ namespace {
 
 // Of inputs, and of requested outputs. Large language models have a few hundred.
 constexpr std::size_t kRequestTensorsMax = 4096;
+// Of one tensor. On its way through the engine a short string takes many times its bytes, which the limits on bodies do not
+// count.
+constexpr std::size_t kRequestStringsMax = 131'072;
 
 Error invalid(std::string message) { return {ErrorCode::kInvalidArgument, std::move(message)}; }
 
@@ -135,6 +138,11 @@ class InputReader {
     if (tensor_.spec.dtype == DType::kUndefined) return invalid("'datatype' is missing");
     if (has_data_ && binary_size_) return invalid("it has both 'data' and 'binary_data_size'");
     if (!has_data_ && !binary_size_) return invalid("'data' is missing");
+    if (tensor_.spec.dtype == DType::kString) {
+      TIDELINE_TRY(const std::size_t count, string_count(tensor_.spec.shape));
+      if (count > kRequestStringsMax)
+        return invalid(fmt::format("it has {} strings, above the limit of {}: send several requests", count, kRequestStringsMax));
+    }
     if (deferred_data_) {
       TIDELINE_TRY(tensor_.data, read_tensor_data(*deferred_data_, tensor_.spec));
     }

@@ -7,7 +7,6 @@
 #include "core/base/guard.h"
 #include "core/base/limits.h"
 #include "core/platform/memory_ceiling.h"
-#include "core/platform/memory_claim.h"
 #include "core/tensor/strings.h"
 #include "models/engine/binary/rewrite.h"
 #include "models/engine/lookup/rewrite.h"
@@ -24,8 +23,6 @@ namespace {
 
 // Smaller models leave the allocator as it is: their holes are small beside the process.
 constexpr Bytes kSeparateFromBytes = 32 << 20;
-// A claim reads the size of the process, which takes longer than copying fewer bytes.
-constexpr Bytes kStringsClaimedMin = 4 << 20;
 
 // Compressed weights are expanded once, at load time, or each run would decode them. So the limit on one folded tensor grows with
 // the model's size: a small file still cannot claim much memory outside the arena.
@@ -83,12 +80,7 @@ bool overlap(std::span<const std::byte> a, std::span<const std::byte> b) {
 }
 
 // REQUIRES: check_run_inputs() has passed.
-Result<Ort::Value> string_value(const TensorView& input) {
-  // The engine's strings are outside its arena, and short ones take many times their bytes.
-  TIDELINE_TRY(const std::size_t count, string_count(input.spec->shape));
-  const Bytes bytes = input.bytes.size() + count * (sizeof(std::string) + sizeof(std::string_view));
-  const Result<MemoryClaim> claim = bytes >= kStringsClaimedMin ? MemoryClaims::of_process().claim(bytes) : MemoryClaim();
-  if (!claim) return Error{claim.error().code, "a tensor of strings " + claim.error().message, claim.error().reason};
+Ort::Value string_value(const TensorView& input) {
   const Ort::AllocatorWithDefaultOptions allocator;
   Ort::Value value = Ort::Value::CreateTensor(allocator, input.spec->shape.data(), input.spec->shape.size(),
                                               ONNX_TENSOR_ELEMENT_DATA_TYPE_STRING);
@@ -243,8 +235,7 @@ Status GraphSession::run_checked(std::span<const TensorView> inputs, std::span<R
   values.reserve(inputs.size());
   for (const TensorView& input : inputs) {
     if (input.spec->dtype == DType::kString) {
-      TIDELINE_TRY(Ort::Value strings, string_value(input));
-      values.push_back(std::move(strings));
+      values.push_back(string_value(input));
       continue;
     }
     // The engine only reads its inputs; its interface does not say so. Empty tensors need an address all the same.
