@@ -48,22 +48,6 @@ double next_factor(double planned, double measured, bool is_late) {
   return rounded * kSlownessStep * kSlownessMin < planned ? rounded * kSlownessStep : planned;
 }
 
-// The nodes that are down, and those that can be probed only through them.
-std::set<std::size_t> unobserved_nodes(const Cluster& cluster, const Outage& outage) {
-  std::set<std::size_t> hidden = outage.nodes;
-  hidden.insert(outage.sources.begin(), outage.sources.end());
-  for (bool has_grown = true; has_grown;) {
-    std::set<std::size_t> behind_hidden, behind_visible;
-    for (const Link& link : cluster.links)
-      (hidden.contains(ends_of(link).from) ? behind_hidden : behind_visible).insert(ends_of(link).to);
-    has_grown = false;
-    for (const std::size_t node : behind_hidden)
-      if (!behind_visible.contains(node) && static_cast<NodeId>(node) != cluster.source)
-        has_grown = hidden.insert(node).second || has_grown;
-  }
-  return hidden;
-}
-
 std::string changes_text(const Cluster& cluster, const Outage& before, const Outage& after) {
   std::vector<std::string> parts;
   const auto link = [&](const SiteResource& ends) {
@@ -233,6 +217,21 @@ bool may_change_now(const BasisState& state, const Outage& next, const SiteRepor
 }
 
 }  // namespace
+
+std::set<std::size_t> unobserved_nodes(const Cluster& cluster, const Outage& outage) {
+  std::set<std::size_t> hidden = outage.nodes;
+  hidden.insert(outage.sources.begin(), outage.sources.end());
+  for (bool has_grown = true; has_grown;) {
+    std::set<std::size_t> behind_hidden, behind_visible;
+    for (const Link& link : cluster.links)
+      (hidden.contains(ends_of(link).from) ? behind_hidden : behind_visible).insert(ends_of(link).to);
+    has_grown = false;
+    for (const std::size_t node : behind_hidden)
+      if (!behind_visible.contains(node) && static_cast<NodeId>(node) != cluster.source)
+        has_grown = hidden.insert(node).second || has_grown;
+  }
+  return hidden;
+}
 
 std::string set_basis(const Cluster& cluster, BasisState& state, Outage next) {
   std::string why = changes_text(cluster, state.basis, next);

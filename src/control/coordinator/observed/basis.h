@@ -98,4 +98,7 @@ BasisStep next_basis(const Cluster& cluster, BasisState state, const SiteReport&
 // Returns what has changed, as BasisStep::why.
 std::string set_basis(const Cluster& cluster, BasisState& state, Outage next);
 
+// The nodes that are down, and those that can be probed only through them.
+std::set<std::size_t> unobserved_nodes(const Cluster& cluster, const Outage& outage);
+
 }  // namespace tideline::fleet

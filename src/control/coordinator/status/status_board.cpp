@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/coordinator/observed/basis.h"
 #include "core/base/error_reason.h"
 
 namespace tideline::fleet {
@@ -48,6 +49,14 @@ bool has_same_state(const TaskView& before, const TaskView& now) {
   return before.state == now.state && before.nodes == now.nodes && before.gateways == now.gateways;
 }
 
+bool is_behind_silent_nodes(const FleetView& view, const std::string& name) {
+  if (!view.site) return false;
+  const Cluster& cluster = view.site->cluster;
+  Outage outage;
+  for (const SilentNode& node : view.silent) outage.nodes.insert(node_index(cluster, node.name));
+  return unobserved_nodes(cluster, outage).contains(node_index(cluster, name));
+}
+
 void announce_site(const FleetView& before, const FleetView& now, NewsQueue& news) {
   const auto has_other_version = [](const SilentNode& node) {
     return node.refusal && node.refusal->reason == ErrorReason::kOtherVersion;
@@ -63,7 +72,8 @@ void announce_site(const FleetView& before, const FleetView& now, NewsQueue& new
   }
   for (const SilentNode& node : before.silent)
     if (std::ranges::count(now.silent, node.name, &SilentNode::name) == 0)
-      news.add(fmt::format("node {} is reachable again", node.name));
+      news.add(is_behind_silent_nodes(now, node.name) ? fmt::format("the state of node {} is unknown", node.name)
+                                                      : fmt::format("node {} is reachable again", node.name));
   if (now.state_error != before.state_error)
     news.add(now.state_error.empty() ? "the state file is writable again" : now.state_error + "; continuing and retrying");
 }
