@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Fleets on real nodes without the one path through a gateway to a server: one machine, two servers, replicas and pins."""
+import io
 import json
 import pathlib
 import signal
@@ -10,6 +11,8 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "chaos"))
 
 import frames
+import numpy
+import onnx.parser
 from deployment import PORTS, Deployment, Fleet, Task
 from harness import BINARY, frozen_costs, own_loopback_address, tideline, wait_for, write_json
 
@@ -114,30 +117,53 @@ class FleetRoutes(unittest.TestCase):
             self.wait_for(f"not on {node}", lambda node=node: self.task(node)["nodes"] == [node])
         self.check_events()
 
-    def test_frames_of_standard_input_that_are_on_a_dying_server_are_sent_again(self):
-        self.fleet["models"][0]["frames"] = "stdin"
+    def test_standard_input_keeps_its_frames_and_its_state_when_the_server_dies(self):
+        onnx.save(onnx.parser.parse_model("""<ir_version: 8, opset_import: ["": 17]>
+            total (float[1] x, float[1] before) => (float[1] y, float[1] after) {after = Add(x, before) y = Neg(after)}"""),
+                  self.folder / "total.onnx")
+        write_json(self.folder / "total.yaml", {"version": 1, "state": [{"input": "before", "output": "after"}]})
+        numpy.save(self.folder / "x.npy", numpy.float32([1]))
+        self.write({"gateway": "edge", "server": "cloud"})
         del self.door["frames"]
         self.door["node"] = "server"
-        self.write({"gateway": "edge", "server": "cloud"})
+        write_json(self.folder / "fleet.yaml", self.fleet | {
+            "models": [{"name": "detector", "file": "total.onnx", "config": "total.yaml", "input": "x.npy", "frames": "stdin"}],
+            "answers": [{"file": "totals.jsonl"}]})
         gateway, server, coordinator = (self.site.services[name] for name in ("gateway", "server", "coordinator"))
         gateway.start()
         server.start()
-        pipe = coordinator.start(has_input=True).process.stdin.buffer
+        pipe = coordinator.start("--profile-time", "0.1s", has_input=True).process.stdin.buffer
 
         def send(*numbers):
-            pipe.write(b"".join(frames.jpeg(CAMERA, number) for number in numbers))
+            for number in numbers:
+                numpy.save(frame := io.BytesIO(), numpy.float32([number]))
+                pipe.write(frame.getvalue())
             pipe.flush()
 
+        def totals():
+            file = self.folder / "totals.jsonl"
+            lines = file.read_text().split("\n")[:-1] if file.exists() else []
+            return [-json.loads(line)["answer"]["outputs"][0]["values"][0] for line in lines]
+
         send(1, 2)
-        self.wait_for("no result", self.events)
+        self.wait_for("no results", lambda: len(totals()) == 2)
         server.signal(signal.SIGSTOP)
-        send(3, 4, 5, 6)
-        self.wait_for("no frame is in flight", lambda: self.task("door")["frames"]["read"] >= 5)
+        send(4, 8, 16)
+        self.wait_for("no frame is in flight", lambda: self.task("door")["frames"]["read"] >= 4)
         server.stop(signal.SIGKILL)
         self.wait_for("not down", lambda: self.task("door")["state"] == "down")
         server.start()
-        self.wait_for("the last frame has no result", lambda: frames.frame_of(self.events()[-1]) == 6)
-        self.assertEqual([frames.frame_of(event) for event in self.events()], [1, 2, 3, 4, 5, 6])
+        self.wait_for("results are missing", lambda: len(totals()) >= 5)
+        self.assertEqual(totals(), [1, 3, 7, 15, 31])
+
+    def test_a_dead_server_is_not_called_reachable_when_its_gateway_dies_too(self):
+        self.start({"gateway": "edge", "server": "cloud"})
+        self.wait_for_events_on("server")
+        coordinator = self.site.services["coordinator"]
+        for node, news in ("server", "node server cannot be reached"), ("gateway", "the state of node server is unknown"):
+            self.site.services[node].stop(signal.SIGKILL)
+            self.wait_for(f"no line says: {news}", lambda news=news: news in coordinator.output)
+        self.assertNotIn("reachable again", coordinator.output)
 
     def test_a_power_budget_binds_a_running_fleet(self):
         """The whole task takes over 10/s * 40 ms * 1.05 * 10 W = 4.2 W of the gateway, which has 2.2 W above idle."""

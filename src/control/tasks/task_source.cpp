@@ -355,11 +355,12 @@ std::optional<cascade::Cascade> TaskSource::second_model(ThreadPool& pool) const
 
 std::shared_ptr<RecurrentStates> TaskSource::kept_states() const {
   auto* const queue = dynamic_cast<StoredFeed*>(feed_.get());
-  if (queue == nullptr || inputs_.loaded->chain.state.empty()) return nullptr;
+  auto* const recording = dynamic_cast<RetryingFeed*>(feed_.get());
+  if ((queue == nullptr && recording == nullptr) || inputs_.loaded->chain.state.empty()) return nullptr;
   std::string model = inputs_.loaded->model.sha256().hex();
   for (const StateSlot& slot : state_slots(*inputs_.loaded))
     model += fmt::format(" {} {}", slot.input, describe(slot.initial.spec));
-  return queue->states_for(model);
+  return queue != nullptr ? queue->states_for(model) : recording->states().of(model);
 }
 
 std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const {
@@ -445,8 +446,8 @@ void TaskSource::report(Completion& done, const RequestSink& sink) const {
                                                     done.response.error().message));
     if (!done.request.cancel.cancelled() || done.response.error().code != ErrorCode::kCancelled)
       sink.failed(done.response.error());
-    // Unlike a camera's frame, a window that was in flight when its task stopped is not replaced by the next one.
-    else if (feed_ && feed_->counts_every_frame() && sink.dropped)
+    // Unlike a camera's frame, a window or a piped frame that was in flight when its task stopped must be counted.
+    else if (feed_ && (feed_->counts_every_frame() || feed_ == inputs_.frames) && sink.dropped)
       sink.dropped(1);
     return;
   }

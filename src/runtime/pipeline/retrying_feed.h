@@ -12,6 +12,7 @@
 
 #include "core/base/mutex.h"
 #include "runtime/pipeline/frame_feed.h"
+#include "runtime/pipeline/kept_states.h"
 
 namespace tideline {
 
@@ -30,6 +31,7 @@ class RetryingFeed final : public FrameFeed, public std::enable_shared_from_this
   // It has ended when all frames have an outcome.
   FrameCounts counts() const override;
   bool counts_every_frame() const override { return recording()->counts_every_frame(); }
+  KeptStates& states() { return states_; }
 
  private:
   class Ticket;
@@ -39,6 +41,7 @@ class RetryingFeed final : public FrameFeed, public std::enable_shared_from_this
   bool settle(std::uint64_t number, bool has_outcome);
 
   const bool is_serial_;
+  KeptStates states_;
   mutable Mutex mutex_;
   Condition settled_;
   std::shared_ptr<FrameFeed> recording_ TIDELINE_GUARDED_BY(mutex_);

@@ -10,7 +10,6 @@
 #include "core/base/log.h"
 #include "core/platform/wall_time.h"
 #include "core/tensor/lists.h"
-#include "runtime/executors/stateful_executor.h"
 #include "runtime/pipeline/input_spool.h"
 
 namespace tideline {
@@ -293,9 +292,7 @@ void StoredFeed::close(End end, std::uint64_t secured) {
 
 std::shared_ptr<RecurrentStates> StoredFeed::states_for(const std::string& model) {
   send_one_at_a_time();
-  const std::lock_guard lock(log_mutex_);
-  if (std::exchange(states_model_, model) != model || !states_) states_ = std::make_shared<RecurrentStates>();
-  return states_;
+  return states_.of(model);
 }
 
 void StoredFeed::start_reading() {

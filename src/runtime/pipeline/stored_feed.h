@@ -8,6 +8,7 @@
 #include <string>
 
 #include "models/load/input_template.h"
+#include "runtime/pipeline/kept_states.h"
 #include "runtime/pipeline/queue_feed.h"
 
 namespace tideline {
@@ -19,7 +20,6 @@ class InputRecord;
 }  // namespace proto
 
 class InputSpool;
-class RecurrentStates;
 
 // A copy that refers to no loaded model.
 InputTemplate owning(InputTemplate model);
@@ -118,8 +118,8 @@ class StoredFeed : public QueueFeed {
   std::string file_sha256_;
   SourceAccount committed_;
   SteadyTime committed_at_;
-  std::string states_model_;
-  std::shared_ptr<RecurrentStates> states_;
+
+  KeptStates states_;
 
   mutable std::mutex error_mutex_;
   std::string error_;  // of the spool; guarded by error_mutex_
