@@ -8,7 +8,7 @@
 
 namespace tideline::http {
 
-// For all bodies together, with their decompressed forms. A handler makes about two copies of one.
-inline Bytes body_memory_bytes() { return std::min<Bytes>(limits::kHttpBodiesBytesMax, memory_share_bytes() / 4); }
+// For all bodies together, with their decompressed forms. With its tensors and its reply, one takes up to five times as much.
+inline Bytes body_memory_bytes() { return std::min<Bytes>(limits::kHttpBodiesBytesMax, memory_share_bytes() / 6); }
 
 }  // namespace tideline::http
