@@ -208,6 +208,7 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before, bool is_start
     for (const answers::NodeSink& sink : task.node_sinks)
       for (const std::string& name : sink.filter.classes) models_by_class[name].insert(task.model);
   }
+  if (models_by_class.empty()) return {};
   std::vector<std::optional<std::vector<std::string>>> classes;
   for (const FleetModel& model : fleet.models) classes.push_back(configured_classes(model));
   std::set<std::string> earlier;
