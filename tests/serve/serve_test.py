@@ -275,7 +275,7 @@ class Local(ServeTest):
         self.assertTrue(self.server.ask(path, b"raw", {"Inference-Header-Content-Length": "0"}).body.endswith(b"\3\0\0\0raw"))
         for text, shape, data in (("a string", [1], [1]), ("a string", [1], [None]), ("data has 2", [1], ["a", "b"]),
                                   ("has fewer", [10**5], []), ("above the limit", [10**7], []),
-                                  ("several requests", [2**17 + 1], [""] * (2**17 + 1)),
+                                  ("several requests", [2**17 + 1], [""] * 2**17 + [None]),
                                   ("several requests", [2**17 + 1], bytes(4 * (2**17 + 1))),
                                   ("within element 1", [2], bytes(4)), ("within element 0", [1], b"\xff" * 8),
                                   ("after its last", [1], bytes(5))):

@@ -62,7 +62,20 @@ Result<Buffer> decode_base64(std::string_view text) {
   return Buffer::copy_of(std::as_bytes(std::span(*bytes)));
 }
 
+Status check_string_count(const TensorSpec& spec) {
+  if (spec.dtype != DType::kString) return {};
+  TIDELINE_TRY(const std::size_t count, string_count(spec.shape));
+  if (count <= kRequestStringsMax) return {};
+  return invalid(fmt::format("it has {} strings, above the limit of {}: send several requests", count, kRequestStringsMax));
+}
+
+Result<Buffer> read_json_data(JsonReader& reader, const TensorSpec& spec) {
+  TIDELINE_CHECK_OK(check_string_count(spec));
+  return read_tensor_data(reader, spec);
+}
+
 Result<Buffer> read_binary_data(std::string_view bytes, const TensorSpec& spec) {
+  TIDELINE_CHECK_OK(check_string_count(spec));
   if (spec.dtype == DType::kString) {
     TIDELINE_CHECK_OK(check_tensor_data({&spec, std::as_bytes(std::span(bytes))}));
     return Buffer::copy_of(std::as_bytes(std::span(bytes)));
@@ -114,7 +127,7 @@ class InputReader {
       });
     } else if (has_shape_ && spec.dtype != DType::kUndefined) {
       has_data_ = true;
-      TIDELINE_TRY(tensor_.data, read_tensor_data(reader_, spec));
+      TIDELINE_TRY(tensor_.data, read_json_data(reader_, spec));
     } else {
       has_data_ = true;
       deferred_data_ = reader_;
@@ -138,13 +151,8 @@ class InputReader {
     if (tensor_.spec.dtype == DType::kUndefined) return invalid("'datatype' is missing");
     if (has_data_ && binary_size_) return invalid("it has both 'data' and 'binary_data_size'");
     if (!has_data_ && !binary_size_) return invalid("'data' is missing");
-    if (tensor_.spec.dtype == DType::kString) {
-      TIDELINE_TRY(const std::size_t count, string_count(tensor_.spec.shape));
-      if (count > kRequestStringsMax)
-        return invalid(fmt::format("it has {} strings, above the limit of {}: send several requests", count, kRequestStringsMax));
-    }
     if (deferred_data_) {
-      TIDELINE_TRY(tensor_.data, read_tensor_data(*deferred_data_, tensor_.spec));
+      TIDELINE_TRY(tensor_.data, read_json_data(*deferred_data_, tensor_.spec));
     }
     if (!binary_size_) {
       json_inputs_.push_back(tensor_.spec.name);
