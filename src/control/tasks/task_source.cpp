@@ -30,7 +30,6 @@
 #include "runtime/executors/tiling_executor.h"
 #include "runtime/pipeline/live_source.h"
 #include "runtime/pipeline/retrying_feed.h"
-#include "runtime/pipeline/stored_feed.h"
 
 namespace tideline::fleet {
 namespace {
@@ -354,13 +353,11 @@ std::optional<cascade::Cascade> TaskSource::second_model(ThreadPool& pool) const
 }
 
 std::shared_ptr<RecurrentStates> TaskSource::kept_states() const {
-  auto* const queue = dynamic_cast<StoredFeed*>(feed_.get());
-  auto* const recording = dynamic_cast<RetryingFeed*>(feed_.get());
-  if ((queue == nullptr && recording == nullptr) || inputs_.loaded->chain.state.empty()) return nullptr;
+  if (!feed_ || inputs_.loaded->chain.state.empty()) return nullptr;
   std::string model = inputs_.loaded->model.sha256().hex();
   for (const StateSlot& slot : state_slots(*inputs_.loaded))
     model += fmt::format(" {} {}", slot.input, describe(slot.initial.spec));
-  return queue != nullptr ? queue->states_for(model) : recording->states().of(model);
+  return feed_->states_for(model);
 }
 
 std::shared_ptr<Source> TaskSource::make_source(SteadyTime start, const SourceTiming& timing, const SourcePace& pace) const {

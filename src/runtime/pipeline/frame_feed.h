@@ -23,6 +23,8 @@ namespace camera {
 struct FrameVideo;  // runtime/camera/frame_video.h
 }  // namespace camera
 
+class RecurrentStates;
+
 struct FedFrame {
   enum class Kind : std::uint8_t {
     kReplaceable,  // a newer frame may take its place
@@ -77,6 +79,9 @@ class FrameFeed {
   virtual bool counts_every_frame() const { return false; }
   // Whether a rate limit applies. It could only delay frames that arrive by themselves and all count.
   virtual bool is_paced() const { return true; }
+  // Of a feed that loses no frame: the recurrent state of its sources, which so outlives the executors. It is reset for another
+  // `model`.
+  virtual std::shared_ptr<RecurrentStates> states_for(const std::string& /*model*/) { return nullptr; }
   // Of a feed of readings. The listener replaces any earlier one, is called on the feed's threads, and must not call the feed.
   virtual series::SilenceRules watch_sensors(const series::OnUncheckedReading& /*listener*/) { return {}; }
 };

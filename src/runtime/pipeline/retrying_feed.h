@@ -31,7 +31,7 @@ class RetryingFeed final : public FrameFeed, public std::enable_shared_from_this
   // It has ended when all frames have an outcome.
   FrameCounts counts() const override;
   bool counts_every_frame() const override { return recording()->counts_every_frame(); }
-  KeptStates& states() { return states_; }
+  std::shared_ptr<RecurrentStates> states_for(const std::string& model) override { return states_.of(model); }
 
  private:
   class Ticket;

@@ -62,9 +62,8 @@ class StoredFeed : public QueueFeed {
 
   // Whether this feed makes the frames that `next` would. If so, it has taken over the rate and the drop rule of `next`.
   virtual bool stand_in_for(const StoredFeed& /*next*/) { return false; }
-  // The recurrent state of each sensor, which so outlives the executors; it is reset for another `model`. From now on a sensor
-  // has one frame in flight at most, so that a retry finds the state unchanged.
-  std::shared_ptr<RecurrentStates> states_for(const std::string& model);
+  // From now on a sensor has one frame in flight at most, so that a retry finds the state unchanged.
+  std::shared_ptr<RecurrentStates> states_for(const std::string& model) override;
 
   // Otherwise the first wait() does.
   void start_reading();
