@@ -108,7 +108,7 @@ Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const Loaded
     TIDELINE_CHECK_OK(
         check_measured_weights(model.config, loaded.chain.noise ? "noise" : "accuracy", loaded.chain.model_sha256, model.file));
   for (const std::string& name : task.classes)
-    if (name.find_first_not_of("0123456789") != std::string::npos && std::ranges::count(loaded.labels, name) == 0)
+    if (!is_digits(name) && std::ranges::count(loaded.labels, name) == 0)
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("task '{}': its model has no class '{}'", task.name, printable(name))};
   const bool has_data = task.frames.kind != FrameOrigin::Kind::kModel || !model.input.empty() || model.is_live;

@@ -253,6 +253,15 @@ TEST_F(SiteEdits, ASinkNamesTheClassesOfAModelWithoutLabelsByNumber) {
   EXPECT_THAT(checked.error().message, testing::AllOf(HasSubstr("'person'"), HasSubstr("tideline init --labels")));
 }
 
+TEST_F(SiteEdits, ASiteOfSensorsStartsWithTheClassesOfItsRemovedCamera) {
+  write("main/pump.yaml", "input: {window: {length: 2}, fields: [v]}\noutput: {steps: [{topk: {k: 1}}]}\n");
+  ASSERT_EQ(watch({"net", {kDoor}, {}, {"{file: seen.jsonl, classes: [person]}"}}), "");
+  ASSERT_EQ(watch({"pump", {kPump}}), "");
+  ASSERT_EQ(remove("door"), "");
+  EXPECT_FALSE(fleet::check_sink_classes(fleet()));
+  EXPECT_TRUE(fleet::check_sink_classes(fleet(), nullptr, true));
+}
+
 TEST_F(SiteEdits, SinksAreAddedChangedAndRemoved) {
   ASSERT_EQ(watch({"net", {kDoor}, {}, {"{post: 'http://192.0.2.41/?key=abc', classes: [person]}"}, "192.0.2.40"}), "");
   ASSERT_EQ(watch({.sinks = {"{post: 'http://192.0.2.41/?key=abc', classes: [person], cooldown: 5min}",

@@ -91,6 +91,8 @@ bool is_utf8(std::string_view text) {
   return true;
 }
 
+bool is_digits(std::string_view text) { return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos; }
+
 std::string printable(std::string_view text, std::size_t max) {
   std::string safe;
   for (std::size_t i = 0; i < text.size();) {

@@ -44,10 +44,7 @@ bool is_present(const std::filesystem::path& path) {
   return std::filesystem::exists(std::filesystem::symlink_status(path, ignored));
 }
 
-bool is_version_folder(const std::filesystem::path& folder) {
-  const std::string name = folder.filename().string();
-  return !name.empty() && name.find_first_not_of("0123456789") == std::string::npos;
-}
+bool is_version_folder(const std::filesystem::path& folder) { return is_digits(folder.filename().string()); }
 
 // Also as people name them, such as v2, version_2 or 1.1, which `serve` does not take for versions.
 bool names_a_version(const std::filesystem::path& folder) {

@@ -39,7 +39,7 @@ bool is_dns_name(std::string_view text) {
     return !label.empty() && label.size() <= 63 && label.front() != '-' && label.back() != '-' &&
            std::ranges::all_of(label, [](unsigned char c) { return c < 128 && (std::isalnum(c) != 0 || c == '-'); });
   };
-  return std::ranges::all_of(labels, is_label) && labels.back().find_first_not_of("0123456789") != std::string::npos;
+  return std::ranges::all_of(labels, is_label) && !is_digits(labels.back());
 }
 
 // In the syntax of OpenSSL's configuration files; check_subject() keeps its separators out.

@@ -1,5 +1,6 @@
 // Loads a fleet file: resolves its paths, reads the model.yaml files that it names, and checks its tasks against them.
 #include "planning/fleet/fleet_loader.h"
+#include "models/output/class_advice.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -10,7 +11,6 @@
 
 #include "core/base/error_list.h"
 #include "core/base/limits.h"
-#include "core/base/suggest.h"
 #include "core/base/text.h"
 #include "core/endpoints/camera_address.h"
 #include "core/platform/files.h"
@@ -54,11 +54,9 @@ Status check_task_classes(const Fleet& fleet, const FleetTask& task) {
   if (!labels) return {};
   const std::vector<std::string_view> known(labels->begin(), labels->end());
   for (const std::string& name : task.classes)
-    if ((name.empty() || name.find_first_not_of("0123456789") != std::string::npos) && std::ranges::count(known, name) == 0)
-      return Error{
-          ErrorCode::kInvalidArgument,
-          fmt::format("task '{}': the `labels` of its model lack the class '{}'{}", task.name, printable(name),
-                      known.empty() ? "; it has none, so add them with `tideline init --labels`" : instead_of(name, known))};
+    if (!is_digits(name) && std::ranges::count(known, name) == 0)
+      return Error{ErrorCode::kInvalidArgument, fmt::format("task '{}': the `labels` of its model lack the class '{}'{}",
+                                                            task.name, printable(name), instead_of_class(name, known))};
   return {};
 }
 
@@ -217,7 +215,7 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before, bool is_start
   ErrorList errors;
   for (auto& [name, models] : models_by_class) {
     models.insert(fleet.paused_models.begin(), fleet.paused_models.end());
-    if (earlier.contains(name) &&
+    if ((is_start || earlier.contains(name)) &&
         std::ranges::all_of(models, [&](std::size_t model) { return takes_signal(fleet.models[model]); }))
       continue;
     std::vector<std::string_view> known;
@@ -228,13 +226,12 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before, bool is_start
       are_all_known = are_all_known && names;
       has_unnamed = has_unnamed || (names && names->empty());
     }
-    if (!are_all_known || name.find_first_not_of("0123456789") == std::string::npos || std::ranges::contains(known, name))
-      continue;
+    if (!are_all_known || is_digits(name) || std::ranges::count(known, name) > 0) continue;
     if (is_start && !has_unnamed) continue;
-    errors.add(Error{ErrorCode::kInvalidArgument,
-                     fmt::format("a sink filters on the class '{}', which no model of its tasks has{}", printable(name),
-                                 has_unnamed ? "; classes without names are numbers, so add names with `tideline init --labels`"
-                                             : instead_of(name, known))});
+    if (has_unnamed) known.clear();
+    errors.add(
+        Error{ErrorCode::kInvalidArgument, fmt::format("a sink filters on the class '{}', which no model of its tasks has{}",
+                                                       printable(name), instead_of_class(name, known))});
   }
   return errors.status();
 }

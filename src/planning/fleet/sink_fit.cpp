@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/text.h"
 #include "models/load/configured.h"
 #include "models/model/model_config.h"
 #include "models/model/outline.h"
@@ -12,11 +13,9 @@
 namespace tideline::fleet {
 namespace {
 
-bool is_number(const std::string& name) { return name.find_first_not_of("0123456789") == std::string::npos; }
-
 // An empty list has all classes, and a number may stand for any label.
 bool may_share_class(const std::vector<std::string>& one, const std::vector<std::string>& other) {
-  return one.empty() || other.empty() || std::ranges::any_of(one, is_number) || std::ranges::any_of(other, is_number) ||
+  return one.empty() || other.empty() || std::ranges::any_of(one, is_digits) || std::ranges::any_of(other, is_digits) ||
          std::ranges::find_first_of(one, other) != one.end();
 }
 
@@ -30,7 +29,7 @@ std::optional<std::vector<std::string>> configured_classes(const FleetModel& mod
   if (!names.empty()) return names;
   // Boxes of text have no class, and count as `text`.
   const bool has_classes =
-      configured->output && !std::ranges::contains(configured->output->steps, OutputKind::kTextBoxes, &OutputStep::kind);
+      configured->output && std::ranges::count(configured->output->steps, OutputKind::kTextBoxes, &OutputStep::kind) == 0;
   return has_classes && read_outline(model.file) ? std::optional(names) : std::nullopt;
 }
 
@@ -49,7 +48,7 @@ std::string why_sink_is_idle(const Fleet& fleet, const answers::AnswerSink& sink
     return fmt::format("reports only {}", fmt::join(task.classes.items(), ", "));
   if (filter.classes.empty()) return {};
   if (const auto names = configured_classes(model);
-      names && (names->empty() ? std::ranges::none_of(filter.classes, is_number) : !may_share_class(filter.classes, *names)))
+      names && (names->empty() ? std::ranges::none_of(filter.classes, is_digits) : !may_share_class(filter.classes, *names)))
     return fmt::format("has no class {}", fmt::join(filter.classes, " or "));
   return {};
 }

@@ -14,6 +14,7 @@
 #include "core/image/encode.h"
 #include "core/image/stored_png.h"
 #include "models/load/load.h"
+#include "models/output/class_advice.h"
 #include "runtime/cascade/crop.h"
 
 namespace tideline::cascade {
@@ -139,13 +140,9 @@ Status check_first_model(const LoadedModel& loaded, const CropRule& rule) {
   std::vector<std::string_view> labels(loaded.labels.begin(), loaded.labels.end());
   if (is_text) labels = {"text"};
   for (const std::string& name : rule.classes) {
-    const bool is_number = !is_text && !name.empty() && name.find_first_not_of("0123456789") == std::string::npos;
-    if (is_number || std::ranges::find(labels, name) != labels.end()) continue;
-    const std::string_view near = nearest(name, labels);
+    if ((!is_text && is_digits(name)) || std::ranges::find(labels, name) != labels.end()) continue;
     return Error{ErrorCode::kInvalidArgument, fmt::format("the class '{}' is not a label of the first model{}", printable(name),
-                                                          labels.empty() ? ", which has none: give the number of the class"
-                                                          : near.empty() ? ""
-                                                                         : fmt::format(": did you mean '{}'?", printable(near)))};
+                                                          instead_of_class(name, labels))};
   }
   return {};
 }

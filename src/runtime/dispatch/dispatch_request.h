@@ -290,7 +290,7 @@ class DispatchHub::Request final : public Executor::Pending {
   }
 
   bool has_local_alternative(RouteId tried) const {
-    return std::ranges::contains(owner_.usable_, tried, &Route::id) &&
+    return std::ranges::count(owner_.usable_, tried, &Route::id) > 0 &&
            std::ranges::any_of(owner_.usable_, [](const auto& route) { return route->terms.link.empty(); });
   }
 

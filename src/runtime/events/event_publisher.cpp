@@ -11,6 +11,7 @@
 #include "core/base/text.h"
 #include "core/platform/wall_time.h"
 #include "models/model/trackable.h"
+#include "models/output/class_advice.h"
 #include "runtime/alarms/alarm_step.h"
 #include "runtime/pipeline/pipeline.h"
 #include "runtime/sinks/destination.h"
@@ -23,15 +24,10 @@ std::vector<std::string> unknown_classes(const std::string& sink, const std::vec
   std::vector<std::string> notes;
   const std::vector<std::string_view> known(labels.begin(), labels.end());
   for (const std::string& name : classes) {
-    const bool is_number = name.find_first_not_of("0123456789") == std::string::npos;
     // Boxes of text have no label.
-    if (is_number || (known.empty() && name == "text") || std::ranges::contains(known, name)) continue;
-    const std::string_view near = nearest(name, known);
-    const std::string advice = known.empty()  ? ": it has none, so add them with `tideline init --labels`"
-                               : near.empty() ? ""
-                                              : fmt::format(": did you mean '{}'?", printable(near));
-    notes.push_back(
-        fmt::format("the sink {} filters on the class '{}', which is not a label of the model{}", sink, printable(name), advice));
+    if (is_digits(name) || (known.empty() && name == "text") || std::ranges::count(known, name) > 0) continue;
+    notes.push_back(fmt::format("the sink {} filters on the class '{}', which is not a label of the model{}", sink,
+                                printable(name), instead_of_class(name, known)));
   }
   return notes;
 }

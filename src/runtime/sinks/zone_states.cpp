@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/hash.h"
+#include "core/base/text.h"
 #include "runtime/sinks/value_states.h"
 
 namespace tideline::answers {
@@ -64,7 +65,7 @@ bool ZoneStates::see(const Event& event, const AnswerFilter& filter) {
     };
     // So that automations can be written before the first visitor. A number may stand for a label.
     for (const std::string& name : filter.classes)
-      if (name.find_first_not_of("0123456789") != std::string::npos) add(name);
+      if (!is_digits(name)) add(name);
     for (const auto& [name, count] : seen) add(name);
   }
   source->second = std::move(counts);
