@@ -123,6 +123,15 @@ class HarnessUse(InFolder):
                 self.assertEqual([each.split(": use ")[1] for each in found], [f"{advice} of tests/harness"] if advice else [])
 
 
+class StandardNames(InFolder):
+    def test_a_name_that_the_compiler_of_the_downloads_lacks_is_reported(self):
+        check = runpy.run_path(str(ROOT / "tools/tidy"))["check_standard_names"]
+        check.__globals__["ROOT"] = self.folder
+        self.write("src/a.cpp", "std::ranges::count(a, b);  // not std::absent()\nstd::vector<int> c = std::views::absent(a);\n")
+        check(["src/a.cpp"], found := [])
+        self.assertEqual(found, ["src/a.cpp:2: Debian's GCC, which compiles the downloads, has no std::views::absent"])
+
+
 class Skips(InFolder):
     def skips(self, name, ci):
         self.write("Testing/Temporary/LastTest.log",
