@@ -30,6 +30,9 @@ COMPILED_IN = [
 ]
 ENGINE_FILES = ["LICENSE", "ThirdPartyNotices.txt"]
 COMMON = Path("/usr/share/common-licenses")
+# conda-forge's GCC brings its own runtime libraries, which no Debian package owns.
+GCC_RUNTIME = r"lib(gomp|gcc_s|stdc\+\+)\.so"
+GCC_EXCEPTION = "share/licenses/gcc-libs/RUNTIME.LIBRARY.EXCEPTION"
 
 
 def owners(files: Iterable[str]) -> dict[str, str]:
@@ -79,6 +82,10 @@ def collect(folder: Path, engine: Path, libraries: Iterable[str] = (), python_pa
     for file in files:
         name = packages.get(file, "").partition(":")[0]
         notice = Path("/usr/share/doc", name, "copyright")
+        if not name and re.match(GCC_RUNTIME, Path(file).name) and (terms := Path(file).parents[1] / GCC_EXCEPTION).exists():
+            copy(filter(Path.exists, [terms, COMMON / "GPL-3"]), folder / "gcc")
+            index.append(f"{Path(file).name}: gcc/")
+            continue
         if not name or not notice.exists():
             missing.append(file)
             continue
