@@ -33,10 +33,6 @@ bool is_part_of_data(std::string_view name) {
   return std::find(kParts.begin(), kParts.end(), small) != kParts.end();
 }
 
-bool is_number(std::string_view name) {
-  return !name.empty() && std::all_of(name.begin(), name.end(), [](char c) { return c >= '0' && c <= '9'; });
-}
-
 }  // namespace
 
 Result<ClassFolders> list_class_folders(const std::string& folder) {
@@ -129,7 +125,7 @@ Result<std::vector<std::string>> classes_by_labels(std::span<const std::string> 
 }
 
 std::string order_note(std::span<const std::string> names) {
-  if (!std::all_of(names.begin(), names.end(), is_number)) return {};
+  if (!std::all_of(names.begin(), names.end(), is_digits)) return {};
   const auto is_less = [](const std::string& a, const std::string& b) {
     const std::string_view x = std::string_view(a).substr(std::min(a.find_first_not_of('0'), a.size()));
     const std::string_view y = std::string_view(b).substr(std::min(b.find_first_not_of('0'), b.size()));

@@ -1,6 +1,5 @@
 // Loads a fleet file: resolves its paths, reads the model.yaml files that it names, and checks its tasks against them.
 #include "planning/fleet/fleet_loader.h"
-#include "models/output/class_advice.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -21,6 +20,7 @@
 #include "models/model/model_config.h"
 #include "models/model/outline.h"
 #include "models/model/trackable.h"
+#include "models/output/class_advice.h"
 #include "planning/fleet/arrival_history.h"
 #include "planning/fleet/fleet.h"
 #include "planning/fleet/sink_fit.h"
