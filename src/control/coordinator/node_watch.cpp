@@ -238,10 +238,17 @@ void NodeWatch::check(Watched& watched, const WatchedWay& way) {
     answers = std::nullopt;
   }
   const std::lock_guard lock(mutex_);
-  watched.answers = answers;
+  // A dead node stays dead until its gateway's own probe has failed too. Otherwise it would seem to have returned.
+  if (answers || watched.answers != false || has_failed_gateway(way)) watched.answers = answers;
   watched.restarted = watched.restarted || restarted;
   watched.asked = true;
   changed_.notify_all();
+}
+
+bool NodeWatch::has_failed_gateway(const WatchedWay& way) const {
+  const auto first = watched_.lower_bound({.source = way.source, .node = way.gateway, .gateway = 0});
+  return first != watched_.end() && first->first.source == way.source && first->first.node == way.gateway &&
+         first->second->answers != true;
 }
 
 bool NodeWatch::all_asked() const {

@@ -140,7 +140,8 @@ class NodeWatch {
   // Renews the term at a source, and starts its long poll if it has none.
   void keep_contact(Watched& watched, const WatchedWay& way) const;
   bool has_result_since(const WatchedWay& way, SteadyTime since) const;
-  bool all_asked() const;  // with mutex_
+  bool has_failed_gateway(const WatchedWay& way) const;  // with mutex_
+  bool all_asked() const;                                // with mutex_
 
   Transport& transport_;
   const Cluster cluster_;

@@ -99,6 +99,28 @@ TEST(NodeWatch, AnExceptionInTheProbeMarksNoNodeDead) {
   EXPECT_EQ(watch.seen(), NodesSeen{});
 }
 
+TEST(NodeWatch, ADeadServerDoesNotReturnWhenItsGatewayDiesBetweenTwoProbes) {
+  constexpr std::size_t kCloud = 5;
+  for (const std::size_t source : {kGateway, kCam1}) {
+    int gateway_responses = 100;
+    const auto probe = [&](std::size_t node) -> Result<wire::NodeStatus> {
+      if (node == kCloud || (node == kGateway && gateway_responses-- <= 0)) return Error{ErrorCode::kDisconnected, "dead"};
+      return wire::NodeStatus();
+    };
+    const auto transport = make_loopback_transport();
+    NodeWatch watch(*transport, *parse_cluster(kSite, "site.yaml"), nullptr, probe, true);
+    ASSERT_TRUE(watch.add({.source = source, .node = kGateway}));
+    ASSERT_TRUE(watch.add({.source = source, .node = kCloud, .gateway = kGateway}));
+    watch.probe_all();
+    EXPECT_EQ(watch.seen().dead, std::set<std::size_t>{kCloud});
+    gateway_responses = 1;
+    watch.probe_all();
+    EXPECT_EQ(watch.seen().dead, std::set<std::size_t>{kCloud});
+    watch.probe_all();
+    EXPECT_EQ(watch.seen().dead, std::set<std::size_t>{kGateway});
+  }
+}
+
 // Refuses the first connections, like a node that comes back after a given number of attempts.
 class LateTransport final : public Transport {
  public:
