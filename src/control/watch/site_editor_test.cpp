@@ -260,6 +260,8 @@ TEST_F(SiteEdits, ASiteOfSensorsStartsWithTheClassesOfItsRemovedCamera) {
   ASSERT_EQ(remove("door"), "");
   EXPECT_FALSE(fleet::check_sink_classes(fleet()));
   EXPECT_TRUE(fleet::check_sink_classes(fleet(), nullptr, true));
+  // In a user's own fleet file, the class can only be meant for the sensor's model.
+  EXPECT_FALSE(fleet::check_sink_classes(fleet::load_fleet(path("home/fleet.yaml")).value(), nullptr, true));
 }
 
 TEST_F(SiteEdits, SinksAreAddedChangedAndRemoved) {

@@ -226,6 +226,7 @@ struct Fleet {
   std::vector<std::string> paused = {};
   std::vector<std::size_t> paused_models = {};       // of the tasks that it has left out
   std::vector<answers::SinkScope> sink_scopes = {};  // for each of `answers`; empty: all serve every task
+  bool is_site = false;                              // of a site folder, whose sinks outlast its cameras; set by load_fleet()
   bool operator==(const Fleet&) const = default;
 };
 

@@ -167,10 +167,11 @@ Result<Fleet> load_fleet(const std::string& path, bool may_be_empty) { return lo
 
 Result<Fleet> load_staged_fleet(const std::string& path, bool may_be_empty, const StagedPath& staged, const ModelChoice& choose) {
   TIDELINE_TRY(Fleet fleet, load_fleet_file(path, may_be_empty, staged, choose));
+  fleet.is_site = may_be_empty;
   if (const Status fits = check_sink_scopes(fleet); !fits) return with_context(fits.error(), path);
   // A site's sinks of visits outlast its last camera.
   const auto is_sensor = [&](const FleetTask& task) { return takes_signal(fleet.models[task.model]); };
-  if (!may_be_empty || !std::ranges::all_of(fleet.tasks, is_sensor))
+  if (!fleet.is_site || !std::ranges::all_of(fleet.tasks, is_sensor))
     if (const Status fits = check_fleet_zones(fleet); !fits) return with_context(fits.error(), path);
   const std::set<std::string> paused(fleet.paused.begin(), fleet.paused.end());
   for (const FleetTask& task : fleet.tasks)
@@ -215,7 +216,7 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before, bool is_start
   ErrorList errors;
   for (auto& [name, models] : models_by_class) {
     models.insert(fleet.paused_models.begin(), fleet.paused_models.end());
-    if ((is_start || earlier.contains(name)) &&
+    if (((is_start && fleet.is_site) || earlier.contains(name)) &&
         std::ranges::all_of(models, [&](std::size_t model) { return takes_signal(fleet.models[model]); }))
       continue;
     std::vector<std::string_view> known;
