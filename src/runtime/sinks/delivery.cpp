@@ -12,6 +12,8 @@ namespace {
 
 // How often an idle sink is maintained.
 constexpr std::chrono::milliseconds kIdleTick{200};
+// How often a held task looks for the events that are being read from the spool.
+constexpr std::chrono::milliseconds kReadAheadTick{2};
 // Suspect failures in a row before probes are sent, and again after a probe was accepted. A server that fails every other request
 // at random then loses one event in 256.
 constexpr int kFailuresBeforeProbing = 5;
@@ -30,10 +32,23 @@ void block_write_signals() {
 
 void mark_overtaken(std::span<const std::shared_ptr<EventQueue::Entry>> entries, const Event& accepted) {
   for (const auto& entry : entries) {
-    if (entry->suspect_failures == 0 || entry->overtaken_by) continue;
-    entry->overtaken_by = accepted.task;
+    if (entry->suspect_failures == 0 || entry->is_overtaken || entry->event.task != accepted.task) continue;
+    entry->is_overtaken = true;
     entry->suspect_failures = 0;
   }
+}
+
+// Records a failure, and says whether the event is to be given up.
+bool is_hopeless(EventQueue::Entry& entry, const Reply& reply) {
+  if (reply.kind == Reply::Kind::kSuspect) return ++entry.suspect_failures >= kFailuresAfterOvertaking && entry.is_overtaken;
+  // An outage says nothing about the event, and what was concluded before it no longer holds.
+  entry.suspect_failures = 0;
+  entry.is_overtaken = false;
+  return false;
+}
+
+bool delays_all_tasks(const Reply& reply) {
+  return reply.kind == Reply::Kind::kRetry || (reply.needs_retry() && reply.retry_after.count() > 0);
 }
 
 }  // namespace
@@ -78,8 +93,11 @@ void Delivery::close(std::vector<Event>* unspooled) {
 
 void Delivery::run() {
   block_write_signals();
-  while (!stopped_.cancelled()) {
-    const bool is_draining = draining_.cancelled();
+  for (bool is_draining = false; !stopped_.cancelled();) {
+    if (!is_draining && draining_.cancelled()) {
+      is_draining = true;
+      for (auto& [task, held] : held_) held.due = {};
+    }
     if (is_draining && queue_.size() == 0 && !sink_->has_pending_work()) break;
     if (is_fenced()) {
       if (is_draining) break;
@@ -88,8 +106,8 @@ void Delivery::run() {
     }
     Reply outcome{.kind = Reply::Kind::kRetry};
     const bool has_returned = guarded("delivering events", [&] {
-      outcome = step();
-      if (!stopped_.cancelled()) health_.set_send_error(outcome.needs_retry() ? outcome.reason : "");
+      outcome = step(is_draining);
+      if (!stopped_.cancelled()) health_.set_send_error(outcome.needs_retry() ? outcome.reason : held_error());
     });
     if (!has_returned)
       guarded("delivering events", [&] { health_.set_send_error("an internal error interrupted delivery; see the log"); });
@@ -122,18 +140,72 @@ bool Delivery::wait_before_retry(const Reply& failure, bool was_draining) {
   return !stopped_.wait_for(std::chrono::ceil<std::chrono::milliseconds>(due - std::chrono::steady_clock::now()));
 }
 
-Reply Delivery::step() {
+// Returns a failure only if everything must wait.
+Reply Delivery::step(bool is_draining) {
+  using std::chrono::milliseconds;
   if (const Status ready = sink_->maintain(stopped_); !ready) return Reply::retry(ready.error().message);
-  const EventQueue::Entries entries = queue_.peek(sink_->has_pending_work() ? std::chrono::milliseconds(0) : kIdleTick);
+  const auto next = std::ranges::min_element(held_, {}, [](const auto& held) { return held.second.due; });
+  const milliseconds until_due =
+      next == held_.end() ? kIdleTick : std::chrono::ceil<milliseconds>(next->second.due - std::chrono::steady_clock::now());
+  const bool is_due = until_due <= milliseconds(0);
+  if (is_due && !was_held_turn_) {
+    const Reply outcome = retry_held(next);
+    was_held_turn_ = !outcome.needs_retry();
+    return outcome;
+  }
+  was_held_turn_ = false;
+  const EventQueue::Entries entries =
+      queue_.peek(is_due || sink_->has_pending_work() ? milliseconds(0) : std::min(kIdleTick, until_due));
   if (entries.empty()) {
+    const bool are_all_failing = std::ranges::none_of(held_, [](const auto& held) { return held.second.error.empty(); });
+    if (is_draining && !is_due && !held_.empty() && are_all_failing) return Reply::retry(held_error());
     backoff_.reset();
     return Reply::accepted();
   }
   Reply outcome = attempt(entries);
-  const EventQueue::Entry& first = *entries.front();
-  const bool needs_probe =
-      outcome.kind == Reply::Kind::kSuspect && first.suspect_failures >= kFailuresBeforeProbing && !first.overtaken_by;
-  return needs_probe && outcome.retry_after.count() == 0 && probe(entries) ? Reply::accepted() : outcome;
+  if (delays_all_tasks(outcome)) return outcome;
+  const auto failed = std::ranges::find_if(entries, [](const auto& entry) { return entry->suspect_failures > 0; });
+  if (outcome.needs_retry() && failed != entries.end()) hold((*failed)->event.task, outcome);
+  return Reply::accepted();
+}
+
+void Delivery::hold(const std::string& task, const Reply& failure) {
+  Backoff backoff(settings_.first_retry, settings_.longest_retry);
+  const SteadyTime due = std::chrono::steady_clock::now() + backoff.next();
+  queue_.hold(task);
+  held_.emplace(task, HeldTask{.backoff = backoff, .due = due, .error = failure.reason});
+}
+
+Reply Delivery::retry_held(HeldTasks::iterator one) {
+  auto& [task, held] = *one;
+  const EventQueue::Entries entries = queue_.peek_held(task);
+  Reply outcome;
+  if (!entries.empty()) {
+    outcome = attempt(held.error.empty() ? entries : EventQueue::Entries{entries.front()});
+    if (delays_all_tasks(outcome)) return outcome;
+    const EventQueue::Entry& first = *entries.front();
+    const bool needs_probe = outcome.needs_retry() && first.suspect_failures >= kFailuresBeforeProbing && !first.is_overtaken;
+    if (needs_probe && probe(entries, held.probes)) outcome = Reply::accepted();
+  }
+  if (!outcome.needs_retry() && queue_.release(task)) {
+    held_.erase(one);
+    return Reply::accepted();
+  }
+  held.error = outcome.reason;
+  held.due = std::chrono::steady_clock::now();
+  if (outcome.needs_retry()) {
+    held.due += held.backoff.next();
+  } else {
+    held.backoff.reset();
+    held.probes = 0;
+    if (entries.empty()) held.due += kReadAheadTick;
+  }
+  return Reply::accepted();
+}
+
+std::string Delivery::held_error() const {
+  const auto failing = std::ranges::find_if(held_, [](const auto& held) { return !held.second.error.empty(); });
+  return failing == held_.end() ? "" : failing->second.error;
 }
 
 // Sends the first of `entries`, and returns the first failure that needs a retry, if any.
@@ -159,7 +231,6 @@ Reply Delivery::attempt(const EventQueue::Entries& entries) {
     }
     if (reply.kind == Reply::Kind::kAccepted) {
       health_.count_delivered(1);
-      refused_tasks_.erase(entry.event.task);
       if (failure.needs_retry()) mark_overtaken(std::span(entries).first(i), entry.event);
     } else {
       health_.count_rejected(reply.reason);
@@ -169,7 +240,6 @@ Reply Delivery::attempt(const EventQueue::Entries& entries) {
     finished.push_back(entries[i]);
   }
   if (finished.empty()) return failure;
-  if (finished.front() == entries.front() && entries.size() > 1) probes_ = 0;
   queue_.remove(finished);
   backoff_.reset();
   const std::lock_guard lock(mutex_);
@@ -177,34 +247,15 @@ Reply Delivery::attempt(const EventQueue::Entries& entries) {
   return failure;
 }
 
-// Records a failure, and says whether the event is to be given up.
-bool Delivery::is_hopeless(EventQueue::Entry& entry, const Reply& reply) {
-  if (reply.kind != Reply::Kind::kSuspect) {
-    // An outage says nothing about the event, and what was concluded before it no longer holds.
-    entry.suspect_failures = 0;
-    entry.overtaken_by.reset();
-    refused_tasks_.clear();
-    return false;
-  }
-  const std::string& task = entry.event.task;
-  // Without this, a task whose address or topic is refused would hold up the other tasks for seconds with each of its events.
-  if (const auto refused = refused_tasks_.find(task); refused != refused_tasks_.end() && refused->second == reply.reason)
-    return true;
-  if (++entry.suspect_failures < kFailuresAfterOvertaking || !entry.overtaken_by) return false;
-  if (*entry.overtaken_by != task) refused_tasks_[task] = reply.reason;
-  return true;
-}
-
 // Sends events from behind the first one, singly; each retry goes on where the last one stopped. True if one was accepted.
-bool Delivery::probe(const EventQueue::Entries& entries) {
+bool Delivery::probe(const EventQueue::Entries& entries, std::size_t& probes) {
   for (std::size_t i = 0; i < std::min(kProbesPerRetry, entries.size() - 1) && !stopped_.cancelled(); ++i) {
-    const std::size_t index = 1 + probes_++ % (entries.size() - 1);
+    const std::size_t index = 1 + probes++ % (entries.size() - 1);
     if (!sink_->maintain(stopped_)) return false;
     const std::uint64_t delivered = health_.status().delivered;
     if (attempt({entries[index]}).kind == Reply::Kind::kRetry) return false;
     if (health_.status().delivered == delivered) continue;
     mark_overtaken(std::span(entries).first(index), entries[index]->event);
-    probes_ = 0;
     return true;
   }
   return false;

@@ -1,9 +1,9 @@
-// Delivery: takes events to one sink, at least once and in order. It owns the queue with its spool, the retries and the counters;
-// the sink only sends and classifies replies (sink.h). Thread-safe.
+// Delivery: takes events to one sink, at least once and in each task's order. It owns the queue with its spool, the retries and
+// the counters; the sink only sends and classifies replies (sink.h). Thread-safe.
 //
-// A failure that may lie with the event itself (Reply::Kind::kSuspect) must neither block the queue for ever nor empty it while
-// the destination is at fault. So after several such failures later events are sent as probes. Only if the destination accepts
-// one of those, and goes on refusing the first, is the first counted as lost.
+// A failure that may lie with the event or its task (Reply::Kind::kSuspect) must neither block the queue for ever nor empty it
+// while the destination is at fault. So that task is held and retried by itself, and after several failures its later events are
+// sent as probes. Only if the destination accepts one of those, and goes on refusing the first, is the first counted as lost.
 #pragma once
 
 #include <chrono>
@@ -59,12 +59,22 @@ class Delivery {
   void close(std::vector<Event>* unspooled = nullptr);
 
  private:
+  struct HeldTask {
+    Backoff backoff;
+    SteadyTime due;
+    std::string error;  // empty while it catches up
+    std::size_t probes = 0;
+  };
+  using HeldTasks = std::map<std::string, HeldTask>;
+
   bool is_fenced() const { return settings_.may_send && !settings_.may_send(); }
   void run();
-  Reply step();
+  Reply step(bool is_draining);
+  void hold(const std::string& task, const Reply& failure);
+  Reply retry_held(HeldTasks::iterator one);
+  std::string held_error() const;
   Reply attempt(const EventQueue::Entries& entries);
-  bool is_hopeless(EventQueue::Entry& entry, const Reply& reply);
-  bool probe(const EventQueue::Entries& entries);
+  bool probe(const EventQueue::Entries& entries, std::size_t& probes);
   // REQUIRES: mutex_ is held.
   SteadyTime drain_deadline() const;
   // False: shutdown leaves no time for it. `was_draining`: before the attempt.
@@ -79,8 +89,8 @@ class Delivery {
 
   // Of the delivery thread alone:
   Backoff backoff_;
-  std::size_t probes_ = 0;
-  std::map<std::string, std::string> refused_tasks_;  // the reason for which the destination refuses a task and accepts others
+  HeldTasks held_;
+  bool was_held_turn_ = false;  // Held tasks and the others take turns.
 
   std::mutex mutex_;
   std::condition_variable ended_;

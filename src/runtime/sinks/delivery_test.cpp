@@ -2,6 +2,7 @@
 // real spool, and a sink whose replies the test decides.
 #include "runtime/sinks/delivery.h"
 
+#include <array>
 #include <atomic>
 #include <fstream>
 #include <numeric>
@@ -76,8 +77,10 @@ class DeliveryTest : public DeliveryFixture {
  protected:
   void start(QueueLimits limits = {}) {
     delivery_.reset();
-    const DeliverySettings settings{
-        .limits = limits, .first_retry = std::chrono::milliseconds(1), .longest_retry = std::chrono::milliseconds(5)};
+    const DeliverySettings settings{.limits = limits,
+                                    .first_retry = std::chrono::milliseconds(1),
+                                    .longest_retry = std::chrono::milliseconds(5),
+                                    .drain = drain_};
     delivery_ = std::make_unique<Delivery>(std::make_unique<ScriptedSink>(receiver_), path("spool"), settings, health_);
   }
   void push(int from, int to, const std::string& task = "door") {
@@ -104,6 +107,7 @@ class DeliveryTest : public DeliveryFixture {
   SinkHealth health_{"receiver", "post"};
   std::unique_ptr<Delivery> delivery_;
   std::uint64_t sequence_ = 0;
+  std::chrono::milliseconds drain_ = DeliverySettings().drain;
 };
 
 TEST_F(DeliveryTest, ABacklogIsSecuredAndSurvivesARestart) {
@@ -133,17 +137,17 @@ TEST_F(DeliveryTest, SpooledEventsStayUndelivered) {
   start();
   push(5, 2'000);
   ASSERT_TRUE(secures());
-  EXPECT_EQ(delivery_->queue().first_undelivered(), 0U) << "those of the earlier queue come first";
+  EXPECT_EQ(delivery_->queue().first_undelivered("door"), 0U) << "those of the earlier queue come first";
   // The last two are behind the part of the spool that was read ahead.
   for (const int accepted : {5, 100, 1'300, 1'999}) {
     receiver_.reply_with(
         [=](int number, const std::string&) { return number < accepted ? Reply::accepted() : Reply::retry("down"); });
     ASSERT_TRUE(eventually([&] { return delivery_->queue().size() == static_cast<std::uint64_t>(2'000 - accepted); }));
-    EXPECT_EQ(delivery_->queue().first_undelivered(), accepted + 1);
+    EXPECT_EQ(delivery_->queue().first_undelivered("door"), accepted + 1);
   }
   receiver_.come_up();
   ASSERT_TRUE(drains());
-  EXPECT_FALSE(delivery_->queue().first_undelivered());
+  EXPECT_FALSE(delivery_->queue().first_undelivered("door"));
 }
 
 TEST_F(DeliveryTest, RandomOutagesAndRestartsKeepEveryEventAndItsOrder) {
@@ -297,14 +301,99 @@ TEST_F(DeliveryTest, ADestinationThatRefusesEverythingLosesNothing) {
   EXPECT_THAT(receiver_.accepted(), testing::UnorderedElementsAreArray(numbers(0, 20)));
 }
 
-TEST_F(DeliveryTest, ARefusedTaskDoesNotHoldUpTheOthers) {
-  receiver_.reply_with(
-      [](int, const std::string& task) { return task == "yard" ? Reply::suspect("status 403") : Reply::accepted(); });
+// Even numbers are the yard's, which the destination refuses, and odd ones the door's.
+class RefusedTaskTest : public DeliveryTest {
+ protected:
+  RefusedTaskTest() {
+    drain_ = std::chrono::milliseconds(20);
+    receiver_.reply_with([this, oldest = 0, limit = 0](int number, const std::string& task) mutable {
+      if (is_down_) return Reply::retry("down");
+      if (task != "yard" || number < oldest) return Reply::accepted();
+      // A change between the oldest event and its probes would let one of them overtake it.
+      if (number == oldest) limit = yard_limit_;
+      if (number >= limit) return Reply::suspect("status 403");
+      oldest = number + 2;
+      return Reply::accepted();
+    });
+  }
+  void TearDown() override { delivery_.reset(); }
+  void push_both(int from, int to) {
+    for (int i = from; i < to; ++i) push(i, i + 1, i % 2 == 0 ? "yard" : "door");
+  }
+  bool keeps(std::uint64_t count) {
+    return eventually([&] { return delivery_->queue().size() == count; }) && secures();
+  }
+  void expect_all_in_order(int count) {
+    is_down_ = false;
+    yard_limit_ = count;
+    ASSERT_TRUE(drains());
+    std::array<int, 2> next{0, 1};
+    for (const int number : receiver_.accepted()) {
+      int& expected = next.at(static_cast<std::size_t>(number % 2));
+      // Delivery is at least once.
+      ASSERT_LE(number, expected);
+      if (number == expected) expected += 2;
+    }
+    EXPECT_THAT(next, ElementsAre(count, count + 1));
+    EXPECT_EQ(health_.status().lost, 0U);
+    EXPECT_TRUE(eventually([&] { return health_.status().error.empty(); }));
+  }
+
+  std::atomic<bool> is_down_ = false;
+  std::atomic<int> yard_limit_ = 0;  // Lower numbers are accepted.
+};
+
+TEST_F(RefusedTaskTest, ItsEventsWaitWithoutDelayingTheOthers) {
   start();
-  for (int i = 0; i < 100; ++i) push(i, i + 1, i % 2 == 0 ? "yard" : "door");
-  ASSERT_TRUE(drains());
-  EXPECT_EQ(receiver_.accepted().size(), 50U);
-  EXPECT_EQ(health_.status().lost, 50U);
+  push_both(0, 4'000);
+  ASSERT_TRUE(keeps(2'000));
+  EXPECT_TRUE(shows("status 403"));
+  EXPECT_EQ(delivery_->queue().backlog_of("yard"), 2'000U);
+  EXPECT_EQ(delivery_->queue().first_undelivered("yard"), 1U);
+  EXPECT_EQ(delivery_->queue().backlog_of("door"), 0U);
+  EXPECT_FALSE(delivery_->queue().first_undelivered("door"));
+  // The spool now begins with more refused events than one batch holds.
+  start();
+  push_both(4'000, 4'010);
+  ASSERT_TRUE(keeps(2'005));
+  expect_all_in_order(4'010);
+  EXPECT_EQ(receiver_.accepted().size(), 4'010U);
+}
+
+TEST_F(RefusedTaskTest, ItsEventsSurviveTheDeletionOfTheSpool) {
+  start();
+  push_both(0, 4'000);
+  ASSERT_TRUE(keeps(2'000));
+  std::filesystem::remove(path("spool"));
+  ASSERT_TRUE(eventually([&] { return std::filesystem::exists(path("spool")); }));
+  start();
+  expect_all_in_order(4'000);
+  EXPECT_EQ(receiver_.accepted().size(), 4'000U);
+}
+
+TEST_F(RefusedTaskTest, ItsEventsWaitInMemoryWithoutASpool) {
+  delivery_ = std::make_unique<Delivery>(std::make_unique<ScriptedSink>(receiver_), "", DeliverySettings(), health_);
+  push_both(0, 2'000);
+  ASSERT_TRUE(eventually([&] { return delivery_->queue().size() == 1'000; }));
+  expect_all_in_order(2'000);
+}
+
+TEST_F(RefusedTaskTest, RandomRefusalsOutagesAndRestartsKeepEachTasksOrder) {
+  std::mt19937 random(2027);
+  start();
+  int pushed = 0;
+  for (int round = 0; round < 20; ++round) {
+    is_down_ = random() % 4 == 0;
+    yard_limit_ = static_cast<int>(random() % static_cast<unsigned>(pushed + 1));
+    if (random() % 4 == 0) start();
+    if (random() % 4 == 0) {
+      ASSERT_TRUE(secures());
+    }
+    const int count = 2 * static_cast<int>(random() % 400);
+    push_both(pushed, pushed + count);
+    pushed += count;
+  }
+  expect_all_in_order(pushed);
 }
 
 TEST_F(DeliveryTest, AnExceptionInASinkEndsNothing) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <iterator>
 #include <utility>
 
 #include <fmt/format.h>
@@ -28,6 +29,12 @@ constexpr std::size_t kBatchMin = 5;
 
 std::uint64_t event_bytes(const Event& event) { return event.line.size() + (event.picture ? event.picture->size() : 0); }
 
+std::uint64_t bytes_of(const std::deque<std::shared_ptr<EventQueue::Entry>>& entries) {
+  std::uint64_t bytes = 0;
+  for (const auto& entry : entries) bytes += event_bytes(entry->event);
+  return bytes;
+}
+
 }  // namespace
 
 EventQueue::EventQueue(std::string spool_path, QueueLimits limits, SinkHealth& health, const std::vector<Event>& with_pictures)
@@ -43,8 +50,12 @@ EventQueue::EventQueue(std::string spool_path, QueueLimits limits, SinkHealth& h
 std::vector<Event> EventQueue::spooled_with_pictures() const {
   const std::lock_guard lock(mutex_);
   std::vector<Event> events;
-  for (const auto& entry : loaded_)
-    if (entry->event.picture) events.push_back(entry->event);
+  const auto add = [&](const Part& part) {
+    for (const auto& entry : part)
+      if (entry->event.picture) events.push_back(entry->event);
+  };
+  for (const auto& [task, held] : held_) add(held.loaded);
+  add(loaded_);
   return events;
 }
 
@@ -94,23 +105,53 @@ void EventQueue::push(Event event, std::uint64_t sequence) {
 
 EventQueue::Entries EventQueue::peek(std::chrono::milliseconds timeout) {
   std::unique_lock lock(mutex_);
-  consumer_wakes_->wait_for(lock, timeout,
-                            [this] { return is_woken_ || !loaded_.empty() || (unloaded_ == 0 && !memory_.empty()); });
+  Entries entries;
+  consumer_wakes_->wait_for(lock, timeout, [&] {
+    entries = batch_of(loaded_, unloaded_ > 0, [this](const std::string& task) { return !held_.contains(task); });
+    return is_woken_ || !entries.empty();
+  });
   is_woken_ = false;
+  return entries;
+}
+
+EventQueue::Entries EventQueue::peek_held(const std::string& task) {
+  const std::lock_guard lock(mutex_);
+  const Held& held = held_.at(task);
+  return batch_of(held.loaded, held.unloaded > 0 || unloaded_ > 0, [&](const std::string& other) { return other == task; });
+}
+
+// REQUIRES: mutex_ is held.
+EventQueue::Entries EventQueue::batch_of(const Part& loaded, bool has_unloaded,
+                                         const std::function<bool(const std::string& task)>& is_wanted) {
   Entries entries;
   std::uint64_t bytes = 0;
   const std::size_t least = spool_path_.empty() ? 1 : kBatchMin;
-  const auto take_from = [&](const std::deque<std::shared_ptr<Entry>>& part) {
+  const auto take_from = [&](const Part& part) {
     for (const auto& entry : part) {
       if (entries.size() == kBatchMax || (entries.size() >= least && bytes >= kBatchBytes)) return;
+      if (!is_wanted(entry->event.task)) continue;
       entry->is_peeked_ = true;
       entries.push_back(entry);
       bytes += event_bytes(entry->event);
     }
   };
-  take_from(loaded_);
-  if (unloaded_ == 0) take_from(memory_);
+  take_from(loaded);
+  if (!has_unloaded) take_from(memory_);
   return entries;
+}
+
+void EventQueue::hold(const std::string& task) {
+  const std::lock_guard lock(mutex_);
+  const auto is_own = [&](const auto& entry) { return entry->event.task == task; };
+  std::ranges::copy_if(loaded_, std::back_inserter(held_[task].loaded), is_own);
+  std::erase_if(loaded_, is_own);
+  if (needs_read_ahead()) spooler_wakes_.notify_one();
+}
+
+bool EventQueue::release(const std::string& task) {
+  const std::lock_guard lock(mutex_);
+  const Held& held = held_.at(task);
+  return held.loaded.empty() && held.unloaded == 0 && held_.erase(task) > 0;
 }
 
 void EventQueue::wake() {
@@ -122,7 +163,9 @@ void EventQueue::wake() {
 void EventQueue::remove(const Entries& entries) {
   const std::lock_guard lock(mutex_);
   for (const auto& entry : entries) {
-    auto& part = entry->row_ > 0 ? loaded_ : memory_;
+    const auto held = held_.find(entry->event.task);
+    Part& loaded = held == held_.end() ? loaded_ : held->second.loaded;
+    Part& part = entry->row_ > 0 ? loaded : memory_;
     const auto found = std::find(part.begin(), part.end(), entry);
     // It was spooled behind a backlog that could be opened only late, and is sent again in its turn.
     if (found == part.end()) continue;
@@ -131,12 +174,19 @@ void EventQueue::remove(const Entries& entries) {
     entry->is_removed_ = true;
     memory_bytes_ -= std::exchange(entry->bytes_, 0);
   }
-  if (needs_read_ahead()) spooler_wakes_.notify_one();
+  if (has_rows_to_read()) spooler_wakes_.notify_one();
 }
 
 std::uint64_t EventQueue::size() const {
   const std::lock_guard lock(mutex_);
-  return loaded_.size() + unloaded_ + memory_.size();
+  return spooled() + memory_.size();
+}
+
+std::uint64_t EventQueue::backlog_of(const std::string& task) const {
+  const std::lock_guard lock(mutex_);
+  const auto held = held_.find(task);
+  return loaded_.size() + unloaded_ + memory_.size() +
+         (held == held_.end() ? 0 : held->second.loaded.size() + held->second.unloaded);
 }
 
 bool EventQueue::is_nearly_full(bool with_pictures) const {
@@ -144,17 +194,33 @@ bool EventQueue::is_nearly_full(bool with_pictures) const {
   if (memory_bytes_ > limits_.memory_bytes / 4) return true;
   return with_pictures && !spool_path_.empty() &&
          (loaded_.size() + unloaded_ + memory_.size() > kBatchMax / 2 ||
-          loaded_bytes() + memory_bytes_ > limits_.loaded_bytes / 2);
+          bytes_of(loaded_) + memory_bytes_ > limits_.loaded_bytes / 2);
 }
 
-// REQUIRES of these two: mutex_ is held.
-std::uint64_t EventQueue::loaded_bytes() const {
-  std::uint64_t bytes = 0;
-  for (const auto& entry : loaded_) bytes += event_bytes(entry->event);
-  return bytes;
+// REQUIRES of these five: mutex_ is held.
+std::uint64_t EventQueue::spooled() const {
+  std::uint64_t count = loaded_.size() + unloaded_;
+  for (const auto& [task, held] : held_) count += held.loaded.size() + held.unloaded;
+  return count;
+}
+bool EventQueue::has_room(const Held& held) const {
+  return held.loaded.size() < kBatchMin ||
+         (held.loaded.size() < kBatchMax && bytes_of(held.loaded) < limits_.loaded_bytes / held_.size());
+}
+// Takes the entry of the row at the cursor.
+void EventQueue::load(const std::shared_ptr<Entry>& entry) {
+  const auto found = held_.find(entry->event.task);
+  if (found == held_.end()) return loaded_.push_back(entry);
+  Held& held = found->second;
+  if (held.unloaded == 0 && (entry->is_peeked_ || has_room(held))) return held.loaded.push_back(entry);
+  if (held.unloaded++ == 0) held.cursor = entry->row_ - 1;
+}
+bool EventQueue::has_rows_to_read() const {
+  return needs_read_ahead() ||
+         std::ranges::any_of(held_, [this](const auto& held) { return held.second.unloaded > 0 && has_room(held.second); });
 }
 bool EventQueue::needs_read_ahead() const {
-  return unloaded_ > 0 && loaded_.size() <= kBatchMax && loaded_bytes() <= limits_.loaded_bytes / 2;
+  return unloaded_ > 0 && loaded_.size() <= kBatchMax && bytes_of(loaded_) <= limits_.loaded_bytes / 2;
 }
 
 std::optional<std::uint64_t> EventQueue::first_unsecured() const {
@@ -163,8 +229,12 @@ std::optional<std::uint64_t> EventQueue::first_unsecured() const {
   return first == memory_.end() ? first_abandoned_ : (*first)->sequence_;
 }
 
-std::optional<std::uint64_t> EventQueue::first_undelivered() const {
+std::optional<std::uint64_t> EventQueue::first_undelivered(const std::string& task) const {
   const std::lock_guard lock(mutex_);
+  if (const auto found = held_.find(task); found != held_.end()) {
+    if (!found->second.loaded.empty()) return found->second.loaded.front()->pushed_as_;
+    if (found->second.unloaded > 0) return 0;
+  }
   if (!loaded_.empty()) return loaded_.front()->pushed_as_;
   if (unloaded_ > 0) return unloaded_ > unloaded_sequences_.size() ? 0 : unloaded_sequences_.front();
   return memory_.empty() ? first_abandoned_ : memory_.front()->pushed_as_;
@@ -204,7 +274,7 @@ void EventQueue::run() {
   for (bool is_last = false, is_well = true; !is_last;) {
     {
       std::unique_lock lock(mutex_);
-      spooler_wakes_.wait_for(lock, kSpoolDelay, [&] { return is_closed_ || (is_well && needs_read_ahead()); });
+      spooler_wakes_.wait_for(lock, kSpoolDelay, [&] { return is_closed_ || (is_well && has_rows_to_read()); });
       is_last = is_closed_;
     }
     is_well = guarded("spooling events", [&] { tend(is_last); });
@@ -253,7 +323,7 @@ Status EventQueue::write(bool is_last) {
       added.assign(memory_.begin(), memory_.end());
     if (is_last || !added.empty() || now - last_write_ >= kSpoolDelay) removed = removed_rows_;
     for (const auto& entry : added) entry->is_committing_ = true;
-    is_drained = loaded_.empty() && unloaded_ == 0 && added.empty();
+    is_drained = spooled() == 0 && added.empty();
   }
   if (spool_ && is_drained && (is_last || (removed.empty() && now - last_write_ >= kEmptySpoolKept))) discard_spool();
   if (added.empty() && (removed.empty() || !spool_)) return {};
@@ -292,14 +362,15 @@ Status EventQueue::write(bool is_last) {
 
 // Moves entries from the front of memory_ to where they belong now. REQUIRES: mutex_ is held.
 void EventQueue::file_committed(const Entries& entries, std::int64_t first_row) {
-  std::uint64_t bytes = loaded_bytes();
+  std::uint64_t bytes = bytes_of(loaded_);
   for (const auto& entry : entries) {
     entry->row_ = first_row++;
     entry->sequence_ = 0;
     memory_bytes_ -= std::exchange(entry->bytes_, 0);
     if (!entry->is_removed_) memory_.pop_front();
     const bool is_full = loaded_.size() >= kBatchMax || bytes + event_bytes(entry->event) > limits_.loaded_bytes;
-    if (unloaded_ > 0 || (!entry->is_peeked_ && is_full)) {
+    const bool is_held = held_.contains(entry->event.task);
+    if (unloaded_ > 0 || (!entry->is_peeked_ && !is_held && is_full)) {
       ++unloaded_;
       unloaded_sequences_.push_back(entry->pushed_as_);
       continue;
@@ -308,21 +379,23 @@ void EventQueue::file_committed(const Entries& entries, std::int64_t first_row) 
     if (entry->is_removed_) {
       removed_rows_.push_back(entry->row_);
     } else {
-      loaded_.push_back(entry);
-      bytes += event_bytes(entry->event);
+      load(entry);
+      bytes += is_held ? 0 : event_bytes(entry->event);
     }
   }
 }
 
 void EventQueue::read_ahead() {
+  read_held();
   if (const std::lock_guard lock(mutex_); !needs_read_ahead()) return;
   Result<std::vector<SpooledEvent>> events = spool_->read(cursor_, kBatchMax, limits_.loaded_bytes / 2);
   if (!events) return replace_spool(events.error());
   const std::lock_guard lock(mutex_);
   for (SpooledEvent& spooled : *events) {
-    loaded_.push_back(std::make_shared<Entry>(std::move(spooled.event)));
-    cursor_ = loaded_.back()->row_ = spooled.row;
-    if (unloaded_ > 0 && unloaded_ == unloaded_sequences_.size()) loaded_.back()->pushed_as_ = unloaded_sequences_.front();
+    const auto entry = std::make_shared<Entry>(std::move(spooled.event));
+    cursor_ = entry->row_ = spooled.row;
+    if (unloaded_ > 0 && unloaded_ == unloaded_sequences_.size()) entry->pushed_as_ = unloaded_sequences_.front();
+    load(entry);
     set_unloaded(unloaded_ - std::min<std::uint64_t>(unloaded_, 1));
   }
   if (events->empty()) {
@@ -332,10 +405,49 @@ void EventQueue::read_ahead() {
   consumer_wakes_->notify_one();
 }
 
+// For one task that has room.
+void EventQueue::read_held() {
+  std::unique_lock lock(mutex_);
+  const auto found =
+      std::ranges::find_if(held_, [this](const auto& one) { return one.second.unloaded > 0 && has_room(one.second); });
+  if (found == held_.end()) return;
+  // It cannot be released while it has unloaded events.
+  auto& [task, held] = *found;
+  const std::uint64_t bytes = limits_.loaded_bytes / 2 / held_.size();
+  lock.unlock();
+  Result<std::vector<SpooledEvent>> events = spool_->read(held.cursor, kBatchMax, bytes);
+  if (!events) return replace_spool(events.error());
+  lock.lock();
+  if (events->empty()) health_.count_lost(std::exchange(held.unloaded, 0), "missing from the spool");
+  for (SpooledEvent& spooled : *events) {
+    held.cursor = spooled.row;
+    if (held.unloaded == 0 || spooled.event.task != task) continue;
+    held.loaded.push_back(std::make_shared<Entry>(std::move(spooled.event)));
+    held.loaded.back()->row_ = spooled.row;
+    --held.unloaded;
+  }
+}
+
+std::vector<SpooledEvent> EventQueue::salvage_unloaded() {
+  std::map<std::string, std::int64_t> cursors;
+  std::int64_t first = cursor_;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [task, held] : held_)
+      if (held.unloaded > 0) first = std::min(first, cursors[task] = held.cursor);
+  }
+  std::vector<SpooledEvent> events = spool_->salvage(first);
+  std::erase_if(events, [&](const SpooledEvent& spooled) {
+    const auto own = cursors.find(spooled.event.task);
+    return spooled.row <= (own == cursors.end() ? cursor_ : own->second);
+  });
+  return events;
+}
+
 // The file is damaged, or without `damage` has been deleted. What can be read returns to memory, and from there to a new file.
 void EventQueue::replace_spool(const std::optional<Error>& damage) {
   const bool was_open = spool_.has_value();
-  std::vector<SpooledEvent> salvaged = was_open ? spool_->salvage(cursor_) : std::vector<SpooledEvent>();
+  std::vector<SpooledEvent> salvaged = was_open ? salvage_unloaded() : std::vector<SpooledEvent>();
   spool_.reset();
   may_have_backlog_ = false;
   std::string reason = fmt::format("the event spool {} was deleted and is being recreated", printable(spool_path_, 400));
@@ -348,14 +460,19 @@ void EventQueue::replace_spool(const std::optional<Error>& damage) {
   health_.warn(reason);
   if (!was_open) return health_.count_lost(1, "a damaged spool held an unknown number of events, counted as one");
 
-  std::deque<std::shared_ptr<Entry>> all;
+  Part all;
   for (SpooledEvent& spooled : salvaged) all.push_back(std::make_shared<Entry>(std::move(spooled.event)));
   const std::lock_guard lock(mutex_);
+  std::uint64_t unloaded = unloaded_;
+  for (auto& [task, held] : held_) {
+    loaded_.insert(loaded_.begin(), held.loaded.begin(), held.loaded.end());
+    unloaded += std::exchange(held, {}).unloaded;
+  }
   all.insert(all.begin(), loaded_.begin(), loaded_.end());
   all.insert(all.end(), memory_.begin(), memory_.end());
   for (const auto& entry : loaded_) entry->row_ = 0;
   memory_ = std::move(all);
-  health_.count_lost(unloaded_ - std::min<std::uint64_t>(unloaded_, salvaged.size()), reason);
+  health_.count_lost(unloaded - std::min<std::uint64_t>(unloaded, salvaged.size()), reason);
   loaded_.clear();
   set_unloaded(0);
   removed_rows_.clear();

@@ -5,12 +5,17 @@
 // sink causes no disk writes. While the spool cannot be written, events stay in memory and are delivered from there.
 //
 //   oldest  [ loaded: spooled, and read ahead ] [ unloaded: only in the spool ] [ memory: not spooled ]  newest
+//
+// The consumer can hold a task, so that the others pass it. Its spooled events then leave that sequence for one of their own,
+// with a loaded and an unloaded part. They keep their rows in the spool, so a hold is not stored.
 #pragma once
 
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -45,7 +50,7 @@ class EventQueue {
     const Event event;
     // For the consumer alone:
     int suspect_failures = 0;
-    std::optional<std::string> overtaken_by;  // the task of a later event that was accepted while this one kept failing
+    bool is_overtaken = false;  // a later event of its task was accepted while this one kept failing
 
    private:
     friend class EventQueue;
@@ -71,19 +76,28 @@ class EventQueue {
 
   // `sequence` rises from call to call, and is above 0.
   void push(Event event, std::uint64_t sequence);
-  // The oldest events; they stay queued. Waits up to `timeout` for the first, or until wake().
+  // The oldest events of the tasks that are not held; they stay queued. Waits up to `timeout` for the first, or until wake().
   Entries peek(std::chrono::milliseconds timeout);
   void wake();
-  // Of events that peek() has returned.
+  // Of events that peek() or peek_held() has returned.
   void remove(const Entries& entries);
 
+  void hold(const std::string& task);
+  // The oldest events of a held task; none while they are being read.
+  Entries peek_held(const std::string& task);
+  // Ends the hold, unless spooled events still wait in it.
+  bool release(const std::string& task);
+
   std::uint64_t size() const;
+  // Of the events that this task's next one would wait for.
+  std::uint64_t backlog_of(const std::string& task) const;
   // Whether a source that can wait should: soon events would be dropped, or `with_pictures` lose their picture.
   bool is_nearly_full(bool with_pictures) const;
   // The lowest sequence number that a crash would lose; nothing if there is none.
   std::optional<std::uint64_t> first_unsecured() const;
-  // The sequence number of the oldest event, spooled or not; 0 if that is from an earlier queue; nothing if there is none.
-  std::optional<std::uint64_t> first_undelivered() const;
+  // The sequence number of the oldest of those events, spooled or not; 0 if that is unknown, as for one from an earlier queue;
+  // nothing if there is none.
+  std::optional<std::uint64_t> first_undelivered(const std::string& task) const;
 
   // Spools what is left, or counts it as lost. Later events are lost as well. REQUIRES: the consumer has ended.
   // `unspooled`, if given, takes what would be lost.
@@ -92,6 +106,19 @@ class EventQueue {
   std::vector<Event> spooled_with_pictures() const;
 
  private:
+  using Part = std::deque<std::shared_ptr<Entry>>;
+  struct Held {
+    Part loaded;
+    // Only the spool thread changes these. The unloaded events are the task's next rows after the cursor.
+    std::uint64_t unloaded = 0;
+    std::int64_t cursor = 0;
+  };
+
+  Entries batch_of(const Part& loaded, bool has_unloaded, const std::function<bool(const std::string& task)>& is_wanted);
+  void load(const std::shared_ptr<Entry>& entry);
+  bool has_room(const Held& held) const;
+  void read_held();
+  std::uint64_t spooled() const;
   void restore_pictures(const std::vector<Event>& events);
   void run();
   void tend(bool is_last);
@@ -99,11 +126,12 @@ class EventQueue {
   Status write(bool is_last);
   void file_committed(const Entries& entries, std::int64_t first_row);
   void read_ahead();
+  std::vector<SpooledEvent> salvage_unloaded();
   void replace_spool(const std::optional<Error>& damage);
   void discard_spool();
   void set_unloaded(std::uint64_t count);
-  std::uint64_t loaded_bytes() const;
   bool needs_read_ahead() const;
+  bool has_rows_to_read() const;
 
   const std::string spool_path_;
   const QueueLimits limits_;
@@ -123,10 +151,11 @@ class EventQueue {
   const std::shared_ptr<std::condition_variable> consumer_wakes_ = std::make_shared<std::condition_variable>();
   std::condition_variable spooler_wakes_;
   // Guarded by mutex_:
-  std::deque<std::shared_ptr<Entry>> loaded_;
+  Part loaded_;
   std::uint64_t unloaded_ = 0;
   std::deque<std::uint64_t> unloaded_sequences_;  // of the newest unloaded events; those before are from an earlier queue
-  std::deque<std::shared_ptr<Entry>> memory_;
+  std::map<std::string, Held> held_;              // by task
+  Part memory_;
   std::uint64_t memory_bytes_ = 0;
   std::vector<std::int64_t> removed_rows_;  // still to be deleted from the spool
   std::optional<std::uint64_t> first_abandoned_;

@@ -247,8 +247,8 @@ class DeliveryOutlet final : public Outlet {
       const std::lock_guard lock(lane->mutex);
       if (!lane->tasks.contains(task)) continue;
       const EventQueue& queue = lane->delivery->queue();
-      progress.backlog = std::max(progress.backlog, queue.size());
-      const std::optional<std::uint64_t> first = queue.first_undelivered();
+      progress.backlog = std::max(progress.backlog, queue.backlog_of(task));
+      const std::optional<std::uint64_t> first = queue.first_undelivered(task);
       if (first && *first == 0) progress.delivered.reset();
       if (first && progress.delivered) progress.delivered = std::min(*progress.delivered, *first - 1);
     }
