@@ -27,6 +27,8 @@ namespace {
 constexpr int kClosesToBlame = 3;
 // A size limit that was inferred from closes holds this long; the broker may have been reconfigured.
 constexpr std::chrono::hours kInferredLimitTime{1};
+// A connection that the broker closes within this time, and then accepts again, was probably replaced by another one.
+constexpr std::chrono::seconds kEvictionTime{30};
 // For the last retained messages at shutdown.
 constexpr std::chrono::seconds kFarewellTime{2};
 // Home Assistant records every change.
@@ -102,6 +104,16 @@ class MqttSink : public Sink {
   }
 
   Status check() const { return MqttConnection::check(settings_); }
+  // In a row.
+  int evictions() const { return evictions_; }
+  // From now on, and without a will. REQUIRES: `other` outlives this, and is maintained first.
+  void use_connection_of(const MqttSink& other) {
+    if (connection_ && connection_->is_open()) connection_->disconnect();
+    connection_.reset();
+    lender_ = &other;
+    evictions_ = 0;
+    settings_.will_topic.clear();
+  }
 
   void observe(const AnswerSink& entry, const Event& event, const Event* passed) override {
     const std::lock_guard lock(mutex_);
@@ -198,7 +210,7 @@ class MqttSink : public Sink {
     const SteadyTime deadline = std::chrono::steady_clock::now() + kFarewellTime;
     while (has_pending_work() && connection_->is_open() && std::chrono::steady_clock::now() < deadline)
       publish_retained(CancelToken::none(), deadline);
-    if (!has_pending_work()) connection_->disconnect();
+    if (!has_pending_work() && lender_ == nullptr) connection_->disconnect();
     connection_.reset();
   }
 
@@ -219,6 +231,20 @@ class MqttSink : public Sink {
   };
 
   Status connect(const CancelToken& cancel) {
+    if (lender_ == nullptr) {
+      TIDELINE_CHECK_OK(open_connection(cancel));
+    } else {
+      connection_ = lender_->connection_;
+    }
+    const std::lock_guard lock(mutex_);
+    for (const auto& [topic, message] : retained_) mark_pending(topic);
+    return {};
+  }
+
+  Status open_connection(const CancelToken& cancel) {
+    const SteadyTime now = std::chrono::steady_clock::now();
+    const bool was_brief = now - std::exchange(connected_at_, now) < kEvictionTime;
+    evictions_ = was_brief && connection_ && connection_->was_closed_by_broker() ? evictions_ + 1 : 0;
     connection_.reset();
     bool was_refused = false;
     auto opened = MqttConnection::open(settings_, cancel, &was_refused);
@@ -232,8 +258,6 @@ class MqttSink : public Sink {
           fmt::format("the MQTT broker {} has only MQTT 3.1.1, so events that it denies count as delivered", health_.name()));
     if (connection_->features().qos == 0)
       health_.warn(fmt::format("the MQTT broker {} has only QoS 0: events can be lost unnoticed", health_.name()));
-    const std::lock_guard lock(mutex_);
-    for (const auto& [topic, message] : retained_) mark_pending(topic);
     return {};
   }
 
@@ -408,7 +432,10 @@ class MqttSink : public Sink {
   // Of a single run. If the status was "online" before it, a site shares the prefix, and the run must not end that status.
   bool has_announced_ = false;
   bool was_online_ = false;
-  std::unique_ptr<MqttConnection> connection_;
+  std::shared_ptr<MqttConnection> connection_;
+  const MqttSink* lender_ = nullptr;  // whose connection that is
+  SteadyTime connected_at_;
+  int evictions_ = 0;
   std::size_t send_singly_ = 0;  // events still to be sent one at a time
   std::map<std::string, TopicHistory> topics_;
   InferredLimit picture_limit_;
@@ -426,7 +453,7 @@ class MqttSink : public Sink {
 };
 
 // The sink of a site with an id. A connection has only one will, and the status of the prefix and that of the site each need one,
-// so the site's own topics have a second connection. Events do not depend on it.
+// so the site's own topics have a second connection, if the broker allows one. Events do not depend on it.
 class SiteMqttSink : public Sink {
  public:
   SiteMqttSink(MqttSinkSettings settings, SinkHealth& health)
@@ -451,6 +478,11 @@ class SiteMqttSink : public Sink {
 
   Status maintain(const CancelToken& cancel) override {
     TIDELINE_CHECK_OK(shared_.maintain(cancel));
+    if (std::min(shared_.evictions(), own_.evictions() + 1) >= kClosesToBlame) {
+      health_.warn(fmt::format("the MQTT broker {} keeps only one connection of this login, so the site's own status has no will",
+                               health_.name()));
+      own_.use_connection_of(shared_);
+    }
     if (own_retry_at_ && std::chrono::steady_clock::now() < *own_retry_at_) return {};
     if (const Status kept = own_.maintain(cancel); kept) {
       own_retry_at_.reset();

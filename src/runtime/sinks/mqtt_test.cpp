@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <csignal>
 #include <cstdio>
@@ -22,6 +23,7 @@
 #include "core/platform/wall_time.h"
 #include "runtime/sinks/delivery_fixture.h"
 #include "runtime/sinks/event_fixture.h"
+#include "runtime/sinks/site_id.h"
 #include "runtime/sinks/task_states.h"
 
 namespace tideline::answers {
@@ -80,7 +82,7 @@ class MqttTest : public DeliveryFixture, public testing::WithParamInterface<bool
   }
   // What stands there; empty when nothing does.
   std::string retained(const std::string& topic) const {
-    const std::string command = "mosquitto_sub -h " + host_ + " -p " + std::to_string(port_) + " -t '" + topic +
+    const std::string command = "mosquitto_sub -u test -h " + host_ + " -p " + std::to_string(port_) + " -t '" + topic +
                                 "' -C 1 -W 1 --retained-only -N 2>/dev/null";
     std::FILE* const pipe = ::popen(command.c_str(), "re");
     std::string message;
@@ -246,6 +248,38 @@ TEST_P(Mqtt5Test, ADeniedEventIsKept) {
   EXPECT_EQ(status(*outlet).delivered, 0U);
   start_broker();
   EXPECT_TRUE(delivers(*outlet, 3));
+}
+
+TEST_P(Mqtt5Test, ADeniedTaskIsKeptWhileTheOthersAreDelivered) {
+  std::ofstream(path("acl")) << "topic readwrite home/status\ntopic readwrite home/door\n";
+  start_broker("acl_file " + path("acl"));
+  const auto outlet = open({plain_sink()}, site_);
+  for (int i = 0; i < 20; ++i) publish(*outlet, i, i + 1, 0, i % 2 == 0 ? "yard" : "door");
+  ASSERT_TRUE(delivers(*outlet, 10));
+  EXPECT_TRUE(reports(*outlet, "home/yard")) << status(*outlet).error;
+  start_broker();
+  EXPECT_TRUE(delivers(*outlet, 20));
+  EXPECT_EQ(status(*outlet).lost, 0U);
+}
+
+TEST_P(MqttTest, ASiteDeliversToABrokerThatKeepsOneConnectionOfALogin) {
+  start_broker("use_username_as_clientid true");
+  std::ofstream(path(kSiteIdFile)) << "barn";
+  AnswerSink login = sink();
+  login.user = "site";
+  OutletOptions options = site_;
+  options.folder = folder_.path();
+  auto outlet = open({login}, options);
+  publish(*outlet, 0, 3);
+  ASSERT_TRUE(
+      eventually([&] { return testing::Value(outlet->take_news(), testing::Contains(testing::HasSubstr("one connection"))); }));
+  EXPECT_TRUE(eventually([&] { return status(*outlet).queued == 0; }));
+  EXPECT_EQ(status(*outlet).lost, 0U);
+  const std::array statuses{"home/status", "home/sites/barn/status"};
+  for (const char* topic : statuses) EXPECT_TRUE(stands(topic, "online")) << topic;
+  EXPECT_TRUE(stands("home/sites/barn/door/status", "offline"));
+  outlet.reset();
+  for (const char* topic : statuses) EXPECT_TRUE(stands(topic, "offline")) << topic;
 }
 
 TEST_P(MqttTest, OtherProgramsDoNotLeaveASiteOffline) {
