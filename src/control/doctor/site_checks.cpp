@@ -30,6 +30,7 @@
 #include "net/authority/issuer_address.h"
 #include "planning/fleet/fleet_loader.h"
 #include "runtime/camera/first_frame.h"
+#include "runtime/readings/reading_feeds.h"
 #include "runtime/sinks/destination.h"
 #include "runtime/sinks/mqtt_connection.h"
 #include "runtime/sound/sound_input.h"
@@ -133,6 +134,19 @@ std::vector<AnswerSink> distinct_sinks(const fleet::Fleet& fleet) {
   return sinks;
 }
 
+// Reads a file of readings up to its first window. A file that cannot be opened is left to probe_source().
+void check_readings(const fleet::FleetTask& task, const LoadedModel& loaded, Report& report, const Control& control) {
+  const series::ReadingSource& source = task.frames.readings;
+  if (task.frames.kind != fleet::FrameOrigin::Kind::kReadings || source.kind != series::ReadingSource::Kind::kFile) return;
+  const auto feed = ReadingFeeds().open(source, input_template(loaded), {});
+  if (!feed) return;
+  (*feed)->open_plain();
+  if ((*feed)->wait(deadline_in(kProbeTimeout), control.cancel)) return;
+  if (const FrameCounts counts = (*feed)->counts(); counts.ended && !counts.why.empty())
+    report.findings.push_back(
+        {Severity::kFailed, Check::kSource, "task " + task.name, counts.why, "correct the file, or its settings under `frames`"});
+}
+
 void check_models(fleet::Fleet fleet, Report& report, const Control& control) {
   std::vector<FoundConfig> inferred(fleet.models.size());
   for (std::size_t m = 0; m < fleet.models.size(); ++m) {
@@ -153,8 +167,11 @@ void check_models(fleet::Fleet fleet, Report& report, const Control& control) {
           report.findings.push_back({Severity::kWarning, Check::kModel, "model " + model.name,
                                      "the default detector gets RGB but was trained on BGR, so it misses some objects",
                                      fmt::format("set `channels: bgr` in {}, and restart the site", model.config)});
-        for (const fleet::FleetTask& task : fleet.tasks)
-          if (task.model == m) TIDELINE_CHECK_OK(fleet::check_task_inputs(fleet, task, loaded));
+        for (const fleet::FleetTask& task : fleet.tasks) {
+          if (task.model != m) continue;
+          TIDELINE_CHECK_OK(fleet::check_task_inputs(fleet, task, loaded));
+          check_readings(task, loaded, report, control);
+        }
       }
       return {};
     };
