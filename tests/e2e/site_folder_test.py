@@ -110,7 +110,23 @@ class Sites(Commands):
             "models": [{"name": "objects", "file": "nameless.onnx", "input": "photo.jpg"}],
             "tasks": [{"name": "door", "model": "objects", "rate": "1/s", "deadline": "10s"}]})
         self.refused("tideline init --labels", "fleet", "up", "fleet.yaml", *OFF)
+        self.refused("tideline init --labels", "config", "validate", "fleet.yaml")
+        self.refused("tideline init --labels", "run", "nameless.onnx", "--input", "photo.jpg",
+                     "--events", "{file: events.jsonl, classes: [person]}")
         self.assertIn("tideline init --labels", self.tideline("doctor", "fleet.yaml", exit_code=None).stdout)
+
+    def test_doctor_reads_the_start_of_a_file_of_readings(self):
+        self.write_model("1, 1, 1", "input: {window: {length: 1, hop: 1}, fields: [v]}\n")
+        node = self.new_node("gateway").start()
+        write_json(self.folder / "cluster.yaml",
+                   {"version": 2, "nodes": [{"name": "gateway", "tier": "edge", "address": node.address}]})
+        write_json(self.folder / "fleet.yaml", {
+            "version": 1, "cluster": "cluster.yaml",
+            "models": [{"name": "pump", "file": "pump/model.onnx", "config": "pump/model.yaml"}],
+            "tasks": [{"name": "pump", "model": "pump", "rate": "1/s", "deadline": "10s", "frames": "pump.csv"}]})
+        for column, errors in ("Time (UTC)", []), ("Time (EST)", ["source"]):
+            (self.folder / "pump.csv").write_text(f"{column},v\n2026-01-05 10:00:00,1\n2026-01-05 10:00:01,2\n")
+            self.assertEqual(self.errors("fleet.yaml", None), errors)
 
     def test_the_default_detector_in_a_site_that_grows_and_moves(self):
         self.environment |= reader_files.publish_default_detector(self.enterContext(MockHub()))

@@ -1,6 +1,7 @@
 // tideline config validate FILE: says what kind of file it is, whether it is right, and what it comes to.
 #include <algorithm>
 #include <cctype>
+#include <filesystem>
 #include <memory>
 #include <optional>
 
@@ -9,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "commands.h"
+#include "control/launch/fleet_load.h"
 #include "core/base/address_parts.h"
 #include "core/base/file_text.h"
 #include "core/base/first_release.h"
@@ -377,6 +379,19 @@ Error unknown_kind(const std::string& path) {
                    "(plan), blocks (profile), ops (table), servers (scheduling instance) or policy (its result)"};
 }
 
+// As `fleet up` does, for the models whose files are on this machine.
+Status check_with_inferred_configs(fleet::Fleet fleet) {
+  std::vector<FoundConfig> inferred(fleet.models.size());
+  for (std::size_t m = 0; m < fleet.models.size(); ++m) {
+    const auto is_group = [&](const fleet::FleetTask& task) { return task.model == m && !task.devices.empty(); };
+    if (std::error_code ignored;
+        !std::filesystem::exists(fleet.models[m].file, ignored) || std::ranges::any_of(fleet.tasks, is_group))
+      continue;
+    TIDELINE_TRY(inferred[m], fleet::infer_config({}, fleet, m));
+  }
+  return fleet::check_sink_classes(fleet);
+}
+
 // The files that people write: their readers take YAML, and so JSON too. Nothing if it is none of them.
 Result<std::optional<Validated>> validate_yaml(const std::string& text, const std::string& file) {
   const std::string path = source_name(file);
@@ -399,7 +414,7 @@ Result<std::optional<Validated>> validate_yaml(const std::string& text, const st
   }
   if (has({"tasks", "models"})) {
     TIDELINE_TRY(const fleet::Fleet fleet, fleet::load_fleet(file));
-    TIDELINE_CHECK_OK(fleet::check_sink_classes(fleet));
+    TIDELINE_CHECK_OK(check_with_inferred_configs(fleet));
     return std::optional(validated(fleet));
   }
   if (has({"strategy", "optimiser"})) {

@@ -7,6 +7,7 @@
 
 #include "core/base/name.h"
 #include "models/model/trackable.h"
+#include "models/output/class_advice.h"
 
 namespace tideline {
 
@@ -35,6 +36,7 @@ Result<EventSource> event_source_of(const Task& task, const EventPublisher* publ
   for (const answers::AnswerSink& sink : events.sinks) {
     needs_boxes = needs_boxes || sink.filter.needs_tracking();
     TIDELINE_CHECK_OK(check_zone_names(sink.filter.zones, events.zones));
+    TIDELINE_CHECK_OK(check_sink_class_names(sink.filter.classes, events.signature.steps, class_names(events.signature)));
   }
   const std::string_view why = why_untrackable(task.loaded.chain.input, task.loaded.chain.output_steps);
   if (!needs_boxes || why.empty()) return events;

@@ -253,6 +253,20 @@ TEST_F(SiteEdits, ASinkNamesTheClassesOfAModelWithoutLabelsByNumber) {
   EXPECT_THAT(checked.error().message, testing::AllOf(HasSubstr("'person'"), HasSubstr("tideline init --labels")));
 }
 
+TEST_F(SiteEdits, AModelWithTheClassDoesNotHideOneWithoutNames) {
+  ASSERT_EQ(watch({"net", {kDoor}, {}, {"{file: seen.jsonl, classes: [person]}"}}), "");
+  write("main/named.yaml", "input: {width: 8, height: 8}\noutput: {labels: [person, car], steps: [{topk: {k: 1}}]}\n");
+  fleet::Fleet both = fleet();
+  both.models.emplace_back(fleet::FleetModel(both.models.front())).config = path("main/named.yaml");
+  both.tasks.front().model = 1;
+  EXPECT_TRUE(fleet::check_sink_classes(both));
+  fleet::FleetTask& yard = both.tasks.emplace_back(fleet().tasks.front());
+  yard.name = "yard";
+  const Status checked = fleet::check_sink_classes(both, nullptr, true);
+  ASSERT_FALSE(checked);
+  EXPECT_THAT(checked.error().message, testing::AllOf(HasSubstr("task 'yard'"), HasSubstr("'person'")));
+}
+
 TEST_F(SiteEdits, ASiteOfSensorsStartsWithTheClassesOfItsRemovedCamera) {
   write("main/pump.yaml", "input: {window: {length: 2}, fields: [v]}\noutput: {steps: [{topk: {k: 1}}]}\n");
   ASSERT_EQ(watch({"net", {kDoor}, {}, {"{file: seen.jsonl, classes: [person]}"}}), "");

@@ -20,6 +20,7 @@
 #include "core/platform/files.h"
 #include "core/platform/private_file.h"
 #include "models/model/trackable.h"
+#include "models/output/class_advice.h"
 #include "runtime/events/stored_result.h"
 #include "runtime/events/stream_format.h"
 #include "runtime/sinks/destination.h"
@@ -103,6 +104,9 @@ Status NodeSinks::add_sink(EventSource& source, const std::string& name, const a
         fmt::format("the node's sink '{}' has `visits` or `zones`, which need boxes, but the model {}", name, untrackable));
   if (sink.kind == answers::AnswerSink::Kind::kPictures && !source.signature.input)
     return refused(fmt::format("the node's sink '{}' saves images, and the task has none", name));
+  if (const Status named = check_sink_class_names(sink.filter.classes, source.signature.steps, class_names(source.signature));
+      !named)
+    return with_context(named.error(), fmt::format("the node's sink '{}'", name));
   if (const Status known = check_zone_names(sink.filter.zones, source.zones); !known)
     log(LogLevel::kWarning, fmt::format("task '{}', sink '{}': {}", source.task, name, known.error().message));
   source.sinks.push_back(sink);

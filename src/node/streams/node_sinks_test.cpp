@@ -77,6 +77,18 @@ TEST_F(NodeSinksTest, UnknownNamesSecondFiltersAndDamagedSignaturesAreRefused) {
   EXPECT_THAT(error_of(publisher(*sinks, "door")), HasSubstr("signature is damaged"));
 }
 
+TEST_F(NodeSinksTest, AClassNameIsRefusedForAModelThatHasOnlyNumbers) {
+  const auto sinks = open("first: {file: first.jsonl, classes: [0]}\npeople: {file: people.jsonl, classes: [person]}").value();
+  ModelSignature signature{.endings = {{ModelSignature::Output{"y", DType::kFloat32}}}};
+  signature.steps.emplace_back().kind = OutputKind::kArgmax;
+  signature_ = write_signature(signature);
+  EXPECT_THAT(error_of(publisher(*sinks, "door", {.name = "people"})), testing::HasSubstr("has no class names"));
+  EXPECT_EQ(error_of(publisher(*sinks, "door", {.name = "first"})), "no error");
+  signature.labels = {"person"};
+  signature_ = write_signature(signature);
+  EXPECT_EQ(error_of(publisher(*sinks, "door", {.name = "people"})), "no error");
+}
+
 TEST_F(NodeSinksTest, DeliveriesAndLossesAreCountedAcrossRestarts) {
   using testing::HasSubstr;
   for (std::uint64_t start = 1; start <= 2; ++start) {

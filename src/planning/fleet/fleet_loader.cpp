@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <iterator>
 #include <map>
 #include <set>
 
@@ -61,6 +62,22 @@ Status check_task_classes(const Fleet& fleet, const FleetTask& task) {
 }
 
 bool takes_signal(const FleetModel& model) { return model.features.has(Feature::kSeries) || model.features.has(Feature::kSound); }
+
+// Sensors and second models share the sinks of cameras, whose classes are not meant for them.
+Status check_unnamed_classes(const Fleet& fleet, std::size_t number) {
+  const FleetModel& model = fleet.models[number];
+  const auto configured = configure({.model = model.file, .config = model.config});
+  if (takes_signal(model) || !configured || !configured->output) return {};
+  for (const FleetTask& task : fleet.tasks) {
+    if (task.model != number || task.frames.kind == FrameOrigin::Kind::kCrops) continue;
+    std::vector<std::string> classes;
+    for (const answers::AnswerSink& sink : task.answers) std::ranges::copy(sink.filter.classes, std::back_inserter(classes));
+    for (const answers::NodeSink& sink : task.node_sinks) std::ranges::copy(sink.filter.classes, std::back_inserter(classes));
+    if (const Status named = check_sink_class_names(classes, configured->output->steps, {}); !named)
+      return with_context(named.error(), fmt::format("task '{}', model '{}'", task.name, model.name));
+  }
+  return {};
+}
 
 std::string config_beside(const Fleet& fleet, const FleetModel& model) {
   // The config of hf:OWNER/NAME is NAME.yaml beside the fleet file, unless that belongs to a local model.
@@ -210,6 +227,8 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before, bool is_start
   if (models_by_class.empty()) return {};
   std::vector<std::optional<std::vector<std::string>>> classes;
   for (const FleetModel& model : fleet.models) classes.push_back(configured_classes(model));
+  for (std::size_t model = 0; model < classes.size(); ++model)
+    if (classes[model] && classes[model]->empty()) TIDELINE_CHECK_OK(check_unnamed_classes(fleet, model));
   std::set<std::string> earlier;
   for (const answers::AnswerSink& sink : before != nullptr ? sinks_of(*before) : std::vector<answers::AnswerSink>())
     earlier.insert(sink.filter.classes.begin(), sink.filter.classes.end());
@@ -220,16 +239,14 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before, bool is_start
         std::ranges::all_of(models, [&](std::size_t model) { return takes_signal(fleet.models[model]); }))
       continue;
     std::vector<std::string_view> known;
-    bool are_all_known = true, has_unnamed = false;
+    bool are_all_known = true;
     for (const std::size_t model : models) {
       const auto& names = classes[model];
       if (names) known.insert(known.end(), names->begin(), names->end());
       are_all_known = are_all_known && names;
-      has_unnamed = has_unnamed || (names && names->empty());
     }
     if (!are_all_known || is_digits(name) || std::ranges::count(known, name) > 0) continue;
-    if (is_start && !has_unnamed) continue;
-    if (has_unnamed) known.clear();
+    if (is_start && !known.empty()) continue;
     errors.add(
         Error{ErrorCode::kInvalidArgument, fmt::format("a sink filters on the class '{}', which no model of its tasks has{}",
                                                        printable(name), instead_of_class(name, known))});

@@ -30,8 +30,8 @@ Result<Fleet> load_partial_fleet(const std::string& path, const StagedPath& stag
 std::optional<Fleet> with_spare_config(const Fleet& fleet, std::size_t model);
 
 // Refuses `classes` of sinks that would filter out every event. A class that `before` has already may outlast the last camera.
-// `is_start`: a site that ran with a misspelt or leftover class must still start. Such a class is refused only beside
-// a model without any names, whose results the sink would miss, unless a site has only sensors left.
+// A name is always refused for a task whose model has only numbers, except for a sensor's.
+// `is_start`: a site that ran with a misspelt or leftover class must still start.
 Status check_sink_classes(const Fleet& fleet, const Fleet* before = nullptr, bool is_start = false);
 
 // The error that load_fleet() would return once `yaml`, which names `cluster`, has been written to `path`.
