@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <set>
 
 #include <pthread.h>
 
@@ -14,6 +15,8 @@ namespace {
 constexpr std::chrono::milliseconds kIdleTick{200};
 // How often a held task looks for the events that are being read from the spool.
 constexpr std::chrono::milliseconds kReadAheadTick{2};
+// After a failed retry, failing tasks rest so many times its duration, which leaves most of the time to the others.
+constexpr int kRestFactor = 4;
 // Suspect failures in a row before probes are sent, and again after a probe was accepted. A server that fails every other request
 // at random then loses one event in 256.
 constexpr int kFailuresBeforeProbing = 5;
@@ -97,6 +100,7 @@ void Delivery::run() {
     if (!is_draining && draining_.cancelled()) {
       is_draining = true;
       for (auto& [task, held] : held_) held.due = {};
+      rest_until_ = {};
     }
     if (is_draining && queue_.size() == 0 && !sink_->has_pending_work()) break;
     if (is_fenced()) {
@@ -144,9 +148,11 @@ bool Delivery::wait_before_retry(const Reply& failure, bool was_draining) {
 Reply Delivery::step(bool is_draining) {
   using std::chrono::milliseconds;
   if (const Status ready = sink_->maintain(stopped_); !ready) return Reply::retry(ready.error().message);
-  const auto next = std::ranges::min_element(held_, {}, [](const auto& held) { return held.second.due; });
+  const auto due_of = [this](const HeldTask& held) { return held.error.empty() ? held.due : std::max(held.due, rest_until_); };
+  const auto next =
+      std::ranges::min_element(held_, {}, [&](const auto& one) { return std::pair(due_of(one.second), one.second.due); });
   const milliseconds until_due =
-      next == held_.end() ? kIdleTick : std::chrono::ceil<milliseconds>(next->second.due - std::chrono::steady_clock::now());
+      next == held_.end() ? kIdleTick : std::chrono::ceil<milliseconds>(due_of(next->second) - std::chrono::steady_clock::now());
   const bool is_due = until_due <= milliseconds(0);
   if (is_due && !was_held_turn_) {
     const Reply outcome = retry_held(next);
@@ -164,7 +170,8 @@ Reply Delivery::step(bool is_draining) {
   }
   Reply outcome = attempt(entries);
   if (delays_all_tasks(outcome)) return outcome;
-  const auto failed = std::ranges::find_if(entries, [](const auto& entry) { return entry->suspect_failures > 0; });
+  const auto failed =
+      std::ranges::find_if(entries, [](const auto& entry) { return entry->suspect_failures > 0 || entry->is_overtaken; });
   if (outcome.needs_retry() && failed != entries.end()) hold((*failed)->event.task, outcome);
   return Reply::accepted();
 }
@@ -179,6 +186,7 @@ void Delivery::hold(const std::string& task, const Reply& failure) {
 Reply Delivery::retry_held(HeldTasks::iterator one) {
   auto& [task, held] = *one;
   const EventQueue::Entries entries = queue_.peek_held(task);
+  const SteadyTime began = std::chrono::steady_clock::now();
   Reply outcome;
   if (!entries.empty()) {
     outcome = attempt(held.error.empty() ? entries : EventQueue::Entries{entries.front()});
@@ -194,6 +202,7 @@ Reply Delivery::retry_held(HeldTasks::iterator one) {
   held.error = outcome.reason;
   held.due = std::chrono::steady_clock::now();
   if (outcome.needs_retry()) {
+    rest_until_ = held.due + kRestFactor * (held.due - began);
     held.due += held.backoff.next();
   } else {
     held.backoff.reset();
@@ -208,43 +217,58 @@ std::string Delivery::held_error() const {
   return failing == held_.end() ? "" : failing->second.error;
 }
 
-// Sends the first of `entries`, and returns the first failure that needs a retry, if any.
-Reply Delivery::attempt(const EventQueue::Entries& entries) {
+// Returns the replies for the first of `entries`; none if this process may not send.
+std::vector<Reply> Delivery::send(const EventQueue::Entries& entries) {
   std::vector<const Event*> events;
   for (const auto& entry : entries) events.push_back(&entry->event);
   OwedLeaves* const owed = settings_.owed_leaves.get();
   const EventBatch batch = owed != nullptr ? owed->before_send(settings_.destination, events) : EventBatch(events);
   // The process may have been frozen while it waited for events, or for that record.
-  if (is_fenced()) return Reply::accepted();
+  if (is_fenced()) return {};
   health_.set_busy_since(std::chrono::steady_clock::now());
-  const std::vector<Reply> replies = sink_->send(batch, stopped_);
+  std::vector<Reply> replies = sink_->send(batch, stopped_);
   health_.set_busy_since(std::nullopt);
+  return replies;
+}
 
+// Sends the first of `entries`, and returns the first failure that needs a retry, if any.
+Reply Delivery::attempt(const EventQueue::Entries& entries) {
+  const std::vector<Reply> replies = send(entries);
   Reply failure;
   EventQueue::Entries finished;
+  std::set<std::string> refused_tasks;
   for (std::size_t i = 0; i < replies.size(); ++i) {
     EventQueue::Entry& entry = *entries[i];
     const Reply& reply = replies[i];
     if (reply.needs_retry() && !is_hopeless(entry, reply)) {
       if (!failure.needs_retry()) failure = reply;
+      if (reply.kind == Reply::Kind::kSuspect) refused_tasks.insert(entry.event.task);
       continue;
     }
-    if (reply.kind == Reply::Kind::kAccepted) {
-      health_.count_delivered(1);
-      if (failure.needs_retry()) mark_overtaken(std::span(entries).first(i), entry.event);
-    } else {
+    if (reply.kind != Reply::Kind::kAccepted) {
       health_.count_rejected(reply.reason);
+    } else if (refused_tasks.contains(entry.event.task)) {
+      // It has been a probe.
+      mark_overtaken(std::span(entries).first(i), entry.event);
+      continue;
+    } else {
+      health_.count_delivered(1);
     }
     entry.suspect_failures = 0;
-    if (owed != nullptr) owed->after_send(settings_.destination, entry.event);
+    entry.is_overtaken = false;
+    if (settings_.owed_leaves) settings_.owed_leaves->after_send(settings_.destination, entry.event);
     finished.push_back(entries[i]);
   }
   if (finished.empty()) return failure;
   queue_.remove(finished);
+  note_progress();
+  return failure;
+}
+
+void Delivery::note_progress() {
   backoff_.reset();
   const std::lock_guard lock(mutex_);
   last_progress_ = std::chrono::steady_clock::now();
-  return failure;
 }
 
 // Sends events from behind the first one, singly; each retry goes on where the last one stopped. True if one was accepted.
@@ -252,10 +276,14 @@ bool Delivery::probe(const EventQueue::Entries& entries, std::size_t& probes) {
   for (std::size_t i = 0; i < std::min(kProbesPerRetry, entries.size() - 1) && !stopped_.cancelled(); ++i) {
     const std::size_t index = 1 + probes++ % (entries.size() - 1);
     if (!sink_->maintain(stopped_)) return false;
-    const std::uint64_t delivered = health_.status().delivered;
-    if (attempt({entries[index]}).kind == Reply::Kind::kRetry) return false;
-    if (health_.status().delivered == delivered) continue;
+    const std::vector<Reply> replies = send({entries[index]});
+    if (replies.empty() || delays_all_tasks(replies.front())) return false;
+    if (replies.front().kind != Reply::Kind::kAccepted) {
+      ++entries[index]->suspect_failures;
+      continue;
+    }
     mark_overtaken(std::span(entries).first(index), entries[index]->event);
+    note_progress();
     return true;
   }
   return false;

@@ -4,6 +4,7 @@
 // A failure that may lie with the event or its task (Reply::Kind::kSuspect) must neither block the queue for ever nor empty it
 // while the destination is at fault. So that task is held and retried by itself, and after several failures its later events are
 // sent as probes. Only if the destination accepts one of those, and goes on refusing the first, is the first counted as lost.
+// A probe stays queued and is sent again in its turn, so that an older event is never the last one to arrive.
 #pragma once
 
 #include <chrono>
@@ -15,6 +16,7 @@
 #include <optional>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "core/base/backoff.h"
 #include "core/base/cancel.h"
@@ -73,6 +75,8 @@ class Delivery {
   void hold(const std::string& task, const Reply& failure);
   Reply retry_held(HeldTasks::iterator one);
   std::string held_error() const;
+  std::vector<Reply> send(const EventQueue::Entries& entries);
+  void note_progress();
   Reply attempt(const EventQueue::Entries& entries);
   bool probe(const EventQueue::Entries& entries, std::size_t& probes);
   // REQUIRES: mutex_ is held.
@@ -90,6 +94,7 @@ class Delivery {
   // Of the delivery thread alone:
   Backoff backoff_;
   HeldTasks held_;
+  SteadyTime rest_until_;       // of all failing tasks
   bool was_held_turn_ = false;  // Held tasks and the others take turns.
 
   std::mutex mutex_;

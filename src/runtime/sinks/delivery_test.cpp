@@ -286,7 +286,8 @@ TEST_F(DeliveryTest, EventsThatAlwaysFailAreSkipped) {
   start();
   push(0, 15);
   ASSERT_TRUE(drains());
-  EXPECT_THAT(receiver_.accepted(), testing::UnorderedElementsAre(0, 2, 13, 14));
+  EXPECT_THAT(receiver_.accepted(), ElementsAre(0, 2, 13, 13, 14)) << "the first 13 is a probe";
+  EXPECT_EQ(health_.status().delivered, 4U);
   EXPECT_EQ(health_.status().lost, 11U);
   EXPECT_THAT(health_.take_news(true), Contains("10 events for receiver lost: status 500"));
 }
@@ -298,7 +299,21 @@ TEST_F(DeliveryTest, ADestinationThatRefusesEverythingLosesNothing) {
   ASSERT_TRUE(eventually([&] { return receiver_.attempts() > 200; }));
   receiver_.come_up();
   ASSERT_TRUE(drains());
-  EXPECT_THAT(receiver_.accepted(), testing::UnorderedElementsAreArray(numbers(0, 20)));
+  // A probe may have arrived first.
+  const std::vector<int> accepted = receiver_.accepted();
+  ASSERT_GE(accepted.size(), 20U);
+  EXPECT_THAT(std::vector(accepted.end() - 20, accepted.end()), testing::ElementsAreArray(numbers(0, 20)));
+}
+
+TEST_F(DeliveryTest, AProbeThatOvertakesAnEventIsSentAgainAfterIt) {
+  receiver_.reply_with([is_allowed = false](int number, const std::string&) mutable {
+    is_allowed = is_allowed || number == 1;
+    return is_allowed ? Reply::accepted() : Reply::suspect("status 403");
+  });
+  start();
+  push(0, 3);
+  ASSERT_TRUE(drains());
+  EXPECT_THAT(receiver_.accepted(), ElementsAre(1, 0, 1, 2));
 }
 
 // Even numbers are the yard's, which the destination refuses, and odd ones the door's.
