@@ -384,7 +384,8 @@ bool overlaps(const Box& a, const Box& b, double iou) {
   const float height = std::min(a.y2, b.y2) - std::max(a.y1, b.y1);
   if (width <= 0 || height <= 0) return false;
   const double common = double{width} * height;
-  return common > iou * (double{area(a)} + area(b) - common);
+  // With rounding, equal boxes could seem to overlap by more than 1.
+  return iou < 1 && common > iou * (double{area(a)} + area(b) - common);
 }
 
 bool is_box(const Box& box) {

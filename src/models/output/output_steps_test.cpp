@@ -419,6 +419,18 @@ TEST(Nms, IsThePlainGreedyOne) {
   }
 }
 
+TEST(Nms, ALabelIouOfOneKeepsEqualBoxesOfAnySize) {
+  std::vector<float> rows;
+  for (int i = 0; i < 100; ++i)
+    for (const float label : {0.F, 1.F}) {
+      const float left = 100.F * static_cast<float>(i);
+      rows.insert(rows.end(), {left, 0, left + 31.7F, 17.3F + 0.37F * static_cast<float>(i), 0.9F, label});
+    }
+  std::vector<Given> in;
+  in.push_back(tensor({200, 6}, rows));
+  EXPECT_EQ(values_of<Box>(run(step_of(R"({"nms": {"iou": 0.5, "label_iou": 1}})"), in)[0]).size(), 200U);
+}
+
 TEST(Nms, ReadsAndWritesRows) {
   const std::vector<float> rows{0, 0, 10, 10, 0.6f, 1, 1, 0, 11, 10, 0.9f, 1, 1, 0, 11, 10, 0.7f, 2, 0, 0, 1, kNaN, 1, 1};
   std::vector<Given> in;
