@@ -115,6 +115,15 @@ class Sites(Commands):
                      "--events", "{file: events.jsonl, classes: [person]}")
         self.assertIn("tideline init --labels", self.tideline("doctor", "fleet.yaml", exit_code=None).stdout)
 
+        fleet = json.loads((self.folder / "fleet.yaml").read_text())
+        fleet["models"].append({"name": "named", "file": "yolov8n.onnx", "input": "photo.jpg"})
+        fleet["tasks"][0]["model"] = "named"
+        write_json(self.folder / "fleet.yaml", fleet)
+        coordinator = self.start(BINARY, "fleet", "up", "fleet.yaml", *OFF)
+        self.wait_until(coordinator, lambda: self.events("events.jsonl"))
+        self.refused("tideline init --labels", "fleet", "submit", "fleet.yaml", "yard", "--model", "objects",
+                     "--source", "gateway", "--rate", "1/s", "--deadline", "10s")
+
     def test_doctor_reads_the_start_of_a_file_of_readings(self):
         self.write_model("1, 1, 1", "input: {window: {length: 1, hop: 1}, fields: [v]}\n")
         node = self.new_node("gateway").start()

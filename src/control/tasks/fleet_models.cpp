@@ -13,8 +13,10 @@
 #include "models/load/sample_picture.h"
 #include "models/load/variants.h"
 #include "planning/choose/leakage_limit.h"
+#include "planning/fleet/fleet_loader.h"
 #include "planning/fleet/task_variants.h"
 #include "planning/task/options.h"
+#include "runtime/events/model_signature.h"
 
 namespace tideline::fleet {
 
@@ -111,6 +113,7 @@ Status check_task_inputs(const Fleet& fleet, const FleetTask& task, const Loaded
     if (!is_digits(name) && std::ranges::count(loaded.labels, name) == 0)
       return Error{ErrorCode::kInvalidArgument,
                    fmt::format("task '{}': its model has no class '{}'", task.name, printable(name))};
+  if (class_names(signature_of(loaded)).empty()) TIDELINE_CHECK_OK(check_unnamed_classes(fleet, task, loaded.chain.output_steps));
   const bool has_data = task.frames.kind != FrameOrigin::Kind::kModel || !model.input.empty() || model.is_live;
   const Status checked = has_data && task.devices.empty() ? check_real_inputs(loaded) : Status();
   return checked ? checked : with_context(checked.error(), fmt::format("task '{}'", task.name));

@@ -63,22 +63,6 @@ Status check_task_classes(const Fleet& fleet, const FleetTask& task) {
 
 bool takes_signal(const FleetModel& model) { return model.features.has(Feature::kSeries) || model.features.has(Feature::kSound); }
 
-// Sensors and second models share the sinks of cameras, whose classes are not meant for them.
-Status check_unnamed_classes(const Fleet& fleet, std::size_t number) {
-  const FleetModel& model = fleet.models[number];
-  const auto configured = configure({.model = model.file, .config = model.config});
-  if (takes_signal(model) || !configured || !configured->output) return {};
-  for (const FleetTask& task : fleet.tasks) {
-    if (task.model != number || task.frames.kind == FrameOrigin::Kind::kCrops) continue;
-    std::vector<std::string> classes;
-    for (const answers::AnswerSink& sink : task.answers) std::ranges::copy(sink.filter.classes, std::back_inserter(classes));
-    for (const answers::NodeSink& sink : task.node_sinks) std::ranges::copy(sink.filter.classes, std::back_inserter(classes));
-    if (const Status named = check_sink_class_names(classes, configured->output->steps, {}); !named)
-      return with_context(named.error(), fmt::format("task '{}', model '{}'", task.name, model.name));
-  }
-  return {};
-}
-
 std::string config_beside(const Fleet& fleet, const FleetModel& model) {
   // The config of hf:OWNER/NAME is NAME.yaml beside the fleet file, unless that belongs to a local model.
   std::string file = model.file;
@@ -211,6 +195,17 @@ std::optional<Fleet> with_spare_config(const Fleet& fleet, std::size_t model) {
   return configured;
 }
 
+Status check_unnamed_classes(const Fleet& fleet, const FleetTask& task, std::span<const OutputStep> steps) {
+  const FleetModel& model = fleet.models[task.model];
+  // Sensors and second models share the sinks of cameras, whose classes are not meant for them.
+  if (takes_signal(model) || task.frames.kind == FrameOrigin::Kind::kCrops) return {};
+  std::vector<std::string> classes;
+  for (const answers::AnswerSink& sink : task.answers) std::ranges::copy(sink.filter.classes, std::back_inserter(classes));
+  for (const answers::NodeSink& sink : task.node_sinks) std::ranges::copy(sink.filter.classes, std::back_inserter(classes));
+  const Status named = check_sink_class_names(classes, steps, {});
+  return named ? named : with_context(named.error(), fmt::format("task '{}', model '{}'", task.name, model.name));
+}
+
 Status check_sink_classes(const Fleet& fleet, const Fleet* before, bool is_start) {
   // A sink may serve several models, so a class needs only one of them.
   std::map<std::string, std::set<std::size_t>> models_by_class;
@@ -227,8 +222,12 @@ Status check_sink_classes(const Fleet& fleet, const Fleet* before, bool is_start
   if (models_by_class.empty()) return {};
   std::vector<std::optional<std::vector<std::string>>> classes;
   for (const FleetModel& model : fleet.models) classes.push_back(configured_classes(model));
-  for (std::size_t model = 0; model < classes.size(); ++model)
-    if (classes[model] && classes[model]->empty()) TIDELINE_CHECK_OK(check_unnamed_classes(fleet, model));
+  for (std::size_t m = 0; m < classes.size(); ++m) {
+    if (!classes[m] || !classes[m]->empty()) continue;
+    TIDELINE_TRY(const Configured configured, configure({.model = fleet.models[m].file, .config = fleet.models[m].config}));
+    for (const FleetTask& task : fleet.tasks)
+      if (task.model == m && configured.output) TIDELINE_CHECK_OK(check_unnamed_classes(fleet, task, configured.output->steps));
+  }
   std::set<std::string> earlier;
   for (const answers::AnswerSink& sink : before != nullptr ? sinks_of(*before) : std::vector<answers::AnswerSink>())
     earlier.insert(sink.filter.classes.begin(), sink.filter.classes.end());

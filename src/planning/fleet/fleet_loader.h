@@ -3,10 +3,12 @@
 
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
 #include "core/base/result.h"
+#include "models/output/output_section.h"
 #include "planning/fleet/fleet.h"
 
 namespace tideline::fleet {
@@ -29,8 +31,9 @@ Result<Fleet> load_partial_fleet(const std::string& path, const StagedPath& stag
 // there is no such file.
 std::optional<Fleet> with_spare_config(const Fleet& fleet, std::size_t model);
 
+// For a task whose model has these steps and no class names: refuses a name in the `classes` of its sinks.
+Status check_unnamed_classes(const Fleet& fleet, const FleetTask& task, std::span<const OutputStep> steps);
 // Refuses `classes` of sinks that would filter out every event. A class that `before` has already may outlast the last camera.
-// A name is always refused for a task whose model has only numbers, except for a sensor's.
 // `is_start`: a site that ran with a misspelt or leftover class must still start.
 Status check_sink_classes(const Fleet& fleet, const Fleet* before = nullptr, bool is_start = false);
 
