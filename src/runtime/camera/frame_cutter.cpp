@@ -188,7 +188,8 @@ Status FrameCutter::find_start() {
   for (; has(at + 1); ++at) {
     const auto kind = kind_at(at);
     if (kind == Kind::kUnknown) {
-      if (is_at_line_start_ && other_format_.empty()) {
+      // The first damage is reported at once, so what follows it must not change the message.
+      if (is_clean && is_at_line_start_ && other_format_.empty()) {
         if (!has(at + kMagicBytes) && !is_quiet_) break;
         other_format_ = mistaken_for(left().substr(at, kMagicBytes));
       }
