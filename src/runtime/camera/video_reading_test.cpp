@@ -93,6 +93,7 @@ TEST_F(VideoReading, KeptPacketsGiveTheSamePixelsElsewhere) {
   for (const auto& [name, options] : std::vector<std::pair<std::string, std::vector<std::string>>>{
            {"plain.h264", {"-bf", "0"}},
            {"reordered.mp4", {"-x264-params", "bframes=3:b-adapt=0"}},
+           {"closed.mp4", {"-c:v", "libx265", "-x265-params", "log-level=none:b-adapt=0:bframes=3:open-gop=0"}},
            {"open.mp4", {"-c:v", "libx265", "-x265-params", "log-level=none:b-adapt=0:bframes=3"}}}) {
     SCOPED_TRACE(name);
     std::vector<std::string> words{"-f", "lavfi", "-i", "testsrc2=s=160x96:r=100:d=0.6", "-pix_fmt", "yuv420p", "-g", "15"};
@@ -106,6 +107,8 @@ TEST_F(VideoReading, KeptPacketsGiveTheSamePixelsElsewhere) {
       std::optional<std::uint64_t> next;
       int compared = 0;
       while (const auto frame = camera->wait(soon(), {})) {
+        // Only an open group has frames that are shown before its key frame, and they travel as JPEG.
+        EXPECT_TRUE(frame->video || name == "open.mp4") << rate_hz << "/s, picture " << compared;
         const auto piece = frame->video ? frame->video->piece(next, scale) : std::nullopt;
         if (!piece) continue;
         const auto picture = decoder.picture(*piece, soon(), {});
