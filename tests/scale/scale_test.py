@@ -29,6 +29,14 @@ class TenGateways(unittest.TestCase):
         # It takes four; on a slow host, probes of links may fall into the same time.
         self.assertLessEqual(fleet.connections_opened() - before, 5 + GATEWAYS)
 
+        # Each connection is a TLS handshake, so the tasks of a gateway share them.
+        before = fleet.connections_opened()
+        fleet.services["server"].close()
+        fleet.wait("no fail-over", lambda: fleet.places() == {"gateway": TASKS + 1})
+        fleet.start("server")
+        fleet.wait("the tasks do not return", lambda: fleet.places()["server"] >= TASKS)
+        self.assertLess(fleet.connections_opened() - before, 2 * TASKS)
+
         fleet.services["server"].close()
         fleet.services["gw3"].close()
         fleet.send_readings()

@@ -11,7 +11,7 @@ tideline_library(coordinator
           planning/important_tasks.cpp planning/plan_gain.cpp planning/task_cuts.cpp
           tasks/task_deployer.cpp tasks/task_io.cpp tasks/task_lifecycle.cpp tasks/task_refusals.cpp tasks/task_uploads.cpp
           status/make_view.cpp status/state_keeper.cpp status/status_board.cpp
-          camera_gates.cpp control.cpp cut_uploads.cpp fallback_plan.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
+          camera_gates.cpp client_pool.cpp control.cpp cut_uploads.cpp fallback_plan.cpp fleet_groups.cpp fleet_term.cpp fleet_view.cpp
           group_cameras.cpp group_news.cpp result_format.cpp retired_results.cpp status_poll.cpp
           latencies.cpp node_cameras.cpp node_watch.cpp plan_costs.cpp profile_refiner.cpp site_streams.cpp state_keys.cpp store.cpp stored_routes.cpp stream_sinks.cpp task_runner.cpp task_tally.cpp
           held_model.cpp site_edit.cpp site_files.cpp site_probes.cpp task_traffic.cpp route_terms.cpp scaled_profiles.cpp
@@ -19,7 +19,7 @@ tideline_library(coordinator
   PRIVATE tideline_sound tideline_sqlite fmt::fmt nlohmann_json::nlohmann_json)
 tideline_test(fleet_up_test
   SOURCES control_test.cpp observed/basis_test.cpp latencies_test.cpp node_watch_test.cpp store_test.cpp task_tally_test.cpp
-          coordinator_test.cpp site_streams_test.cpp task_traffic_test.cpp planning/plan_gain_test.cpp
+          client_pool_test.cpp coordinator_test.cpp site_streams_test.cpp task_traffic_test.cpp planning/plan_gain_test.cpp
   DEPENDS tideline_coordinator tideline_node tideline_platform tideline_zoo onnx_proto sqlite3 tideline_streams)
 tideline_test(recovery_test
   SOURCES recovery_test.cpp

@@ -34,12 +34,16 @@ bool shows_slow_node(const RunAnswer& result, const dispatch::RouteCuts& cuts) {
   return is_slow(cuts.server, cuts.planned.server_time) || is_slow(cuts.gateway, cuts.planned.gateway_time);
 }
 
-Result<HostedCut> push_cut(const LoadedModel& loaded, Transport& transport, const Cluster& cluster, const Plan& plan,
+Result<HostedCut> push_cut(const LoadedModel& loaded, ClientPool& clients, const Cluster& cluster, const Plan& plan,
                            const CancelToken& cancel) {
-  ClusterClient client(transport, cluster);
   const std::vector<CutMemory> memory = memory_of_cut(loaded.chain, plan);
-  TIDELINE_CHECK_OK(check_room_for_cut(client, cluster, memory, cancel));
-  TIDELINE_TRY(const PlanParts pushed, client.push(loaded.model, loaded.chain, plan, cancel));
+  PlanParts pushed;
+  const auto push = [&](ClusterClient& client) -> Status {
+    TIDELINE_CHECK_OK(check_room_for_cut(client, cluster, memory, cancel));
+    TIDELINE_TRY(pushed, client.push(loaded.model, loaded.chain, plan, cancel));
+    return {};
+  };
+  TIDELINE_CHECK_OK(clients.lend(cluster, push));
   return HostedCut{
       .name = route_text(cluster, plan),
       .plan = {.task = "cut", .camera = "cut", .parts = pushed.parts, .roots = pushed.roots, .outputs = pushed.outputs},
@@ -103,7 +107,7 @@ void CutUploads::note_result(const RunAnswer& result, bool follows_drops) {
   const bool is_needed =
       is_of_server && shows_slow_node(result, cuts) && std::chrono::steady_clock::now() < upload_->at_risk_until;
   if (upload_->results < kResultsBeforeCuts || (!cuts.installs_ahead && !is_needed)) return;
-  std::atomic<int>& running = transport_.shared<RunningCutUploads>().count;
+  std::atomic<int>& running = clients_.transport().shared<RunningCutUploads>().count;
   if (running >= kCutUploadsAtOnce) return;
   const auto job = [this, &running, upload = *upload_] {
     guarded("uploading a cut", [&] { send(upload); });
@@ -119,7 +123,7 @@ void CutUploads::send(const Upload& upload) {
   std::map<std::uint32_t, HostedCut> done = upload.done;
   for (const dispatch::CutTerms& cut : upload.cuts.others) {
     if (done.contains(cut.blocks)) continue;
-    auto pushed = push_cut(loaded_, transport_, upload.cluster, with_last_cut(upload.plan, cut.blocks, cut.codec), upload.cancel);
+    auto pushed = push_cut(loaded_, clients_, upload.cluster, with_last_cut(upload.plan, cut.blocks, cut.codec), upload.cancel);
     if (upload.cancel.cancelled()) return;
     if (pushed)
       done.emplace(cut.blocks, std::move(*pushed));

@@ -5,19 +5,19 @@
 #include <string>
 #include <vector>
 
+#include "control/coordinator/client_pool.h"
 #include "core/base/mutex.h"
 #include "core/platform/thread_pool.h"
 #include "models/load/load.h"
-#include "net/client/client.h"
 #include "runtime/events/hosted_dispatch.h"
 
 namespace tideline::fleet {
 
 class CutUploads {
  public:
-  // `loaded` and `transport` must outlive it.
-  CutUploads(const LoadedModel& loaded, Transport& transport, std::string task)
-      : loaded_(loaded), transport_(transport), task_(std::move(task)) {}
+  // `loaded` and `clients` must outlive it.
+  CutUploads(const LoadedModel& loaded, ClientPool& clients, std::string task)
+      : loaded_(loaded), clients_(clients), task_(std::move(task)) {}
   ~CutUploads() { finish(); }
   CutUploads(const CutUploads&) = delete;
   CutUploads& operator=(const CutUploads&) = delete;
@@ -26,7 +26,7 @@ class CutUploads {
   void follow(const Plan& plan, const Cluster& cluster, HostedDispatch& terms);
   // Until the next follow().
   void stop();
-  // Also waits for the upload in progress. After this it uses neither the model nor the transport.
+  // Also waits for the upload in progress. After this it uses neither the model nor the clients.
   void finish();
   // The node has the terms of the last follow().
   void note_delivery();
@@ -49,7 +49,7 @@ class CutUploads {
   void send(const Upload& upload);
 
   const LoadedModel& loaded_;
-  Transport& transport_;
+  ClientPool& clients_;
   const std::string task_;
   mutable Mutex mutex_;
   std::optional<Upload> upload_ TIDELINE_GUARDED_BY(mutex_);

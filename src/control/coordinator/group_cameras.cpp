@@ -124,7 +124,7 @@ Status GroupCameras::keep_up(const Plan& plan, const NodeShares& shares, const C
   stream.roots = std::move(parts.roots);
   stream.outputs = std::move(parts.outputs);
   stream.endings = std::move(parts.endings);
-  Status started = setup_.streams.start(node_, stream, payload, cancel);
+  Status started = setup_.streams.start(node_, client, stream, payload, cancel);
   if (!started) news_->set_kept_by_node(false);
   return started;
 }

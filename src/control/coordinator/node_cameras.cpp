@@ -124,7 +124,7 @@ void add_readings(series::ReadingCounts& sum, const series::ReadingCounts& more)
 class NodeCameras::Source final : public SiteStreams::Listener {
  public:
   Source(const NodeCameras& cameras, std::size_t index, std::unique_ptr<CameraGates> gates)
-      : cuts(cameras.setup_.loaded, cameras.setup_.transport, cameras.setup_.task.name),
+      : cuts(cameras.setup_.loaded, cameras.setup_.clients, cameras.setup_.task.name),
         gates_(std::move(gates)),
         inputs_(cameras.setup_.inputs),
         sink_(cameras.setup_.sink),
@@ -355,13 +355,16 @@ Status NodeCameras::deploy(std::size_t source, const CameraRoutes& routes, const
   std::vector<GatedCache> caches = gates != nullptr ? gates->caches() : std::vector<GatedCache>();
   std::vector<std::string> notes = notes_;
   std::string no_video = has_video && needs_jpegs ? "the model's gates inspect images" : "";  // why
+  const auto start_with = [&](const CameraRoutes& tried) {
+    return setup_.clients.lend(seen, [&](ClusterClient& client) { return start(source, tried, seen, client, caches, cancel); });
+  };
   const auto start_with_caches = [&]() -> Status {
-    if (!has_video || needs_jpegs) return start(source, as_jpegs, seen, caches, cancel);
-    Status started = start(source, routes, seen, caches, cancel);
+    if (!has_video || needs_jpegs) return start_with(as_jpegs);
+    Status started = start_with(routes);
     // A node may lack FFmpeg's libraries.
     const bool may_lack_video = !started && started.error().code == ErrorCode::kUnsupported;
     no_video = may_lack_video ? started.error().message : "";
-    return may_lack_video ? start(source, as_jpegs, seen, caches, cancel) : started;
+    return may_lack_video ? start_with(as_jpegs) : started;
   };
   Status started = start_with_caches();
   if (!started && has_shared(caches) && may_refuse_sharing(started.error())) {
@@ -379,7 +382,7 @@ Status NodeCameras::deploy(std::size_t source, const CameraRoutes& routes, const
   return {};
 }
 
-Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const Cluster& seen,
+Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, ClusterClient& client,
                           const std::vector<GatedCache>& gated, const CancelToken& cancel) {
   const Plan& plan = routes.plan;
   Source& own = *sources_[source];
@@ -387,8 +390,7 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   CameraGates* const gates = own.gates();
   const auto exits = gates != nullptr ? gates->exits() : std::vector<GatedExit>();
   const auto caches = for_member(gated, own.id.bytes);
-  ClusterClient client(setup_.transport, seen);
-  TIDELINE_TRY(const auto peer, client.peer(own.node(), {deadline_in(limits::kForwardTimeout), cancel}));
+  TIDELINE_CHECK_OK(client.peer(own.node(), {deadline_in(limits::kForwardTimeout), cancel}));
   TaskProgram program = task_program_of(setup_, *format_);
   program.takes_pixels = program.takes_crops() && takes_pixels_at_source(setup_.loaded, plan, seen);
   if (gates != nullptr && own.runs_filters) {
@@ -490,9 +492,9 @@ Status NodeCameras::start(std::size_t source, const CameraRoutes& routes, const 
   stream.outputs = std::move(parts.outputs);
   stream.endings = std::move(parts.endings);
   stream.variant = plan.variant;
-  Status started = setup_.streams.start(own.node(), stream, inputs, cancel, peer);
+  Status started = setup_.streams.start(own.node(), client, stream, inputs, cancel);
   if (!started && started.error().reason == ErrorReason::kFilterRefused && own.runs_filters.exchange(false))
-    return start(source, routes, seen, gated, cancel);
+    return start(source, routes, seen, client, gated, cancel);
   own.has_begun(started.has_value());
   if (!started) return started;
   own.cuts.note_delivery();

@@ -31,7 +31,7 @@ class NodeCameras final : public TaskCameras {
     bool is_model_unchanged = false;  // as SiteStreams::Source has it
     const LoadedModel& loaded;
     const ModelInputs& inputs;  // its publisher
-    Transport& transport;
+    ClientPool& clients;
     std::shared_ptr<const Cluster> cluster;
     SiteStreams& streams;
     RequestSink sink;
@@ -66,8 +66,8 @@ class NodeCameras final : public TaskCameras {
   class Source;
   explicit NodeCameras(Setup setup);
   // deploy(), with the plan's codecs as they are.
-  Status start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, const std::vector<GatedCache>& gated,
-               const CancelToken& cancel);
+  Status start(std::size_t source, const CameraRoutes& routes, const Cluster& seen, ClusterClient& client,
+               const std::vector<GatedCache>& gated, const CancelToken& cancel);
 
   const Setup setup_;
   const std::size_t picture_;  // among the model's inputs

@@ -93,9 +93,9 @@ void count_unanswered(const wire::StreamAnswer& answer, std::uint32_t dropped, c
   for (std::uint32_t i = 0; i < std::min(answer.failed, kFailuresCounted); ++i) sink.failed(answer.why);
 }
 
-SiteStreams::SiteStreams(Transport& transport, Cluster cluster, std::string owner, const StoredFleet& before,
+SiteStreams::SiteStreams(ClientPool& clients, Cluster cluster, std::string owner, const StoredFleet& before,
                          Watermarks watermarks, std::shared_ptr<FleetTerm> term)
-    : transport_(transport),
+    : clients_(clients),
       cluster_(std::make_shared<const Cluster>(std::move(cluster))),
       owner_(std::move(owner)),
       watermarks_(std::move(watermarks)),
@@ -270,14 +270,14 @@ void SiteStreams::wake_source_nodes() {
   }
 }
 
-std::unique_ptr<ClusterClient> SiteStreams::client_at(std::size_t node) const {
+Cluster SiteStreams::seen_from(std::size_t node) const {
   Cluster seen = *present_cluster();
   seen.source = static_cast<NodeId>(node);
-  return std::make_unique<ClusterClient>(transport_, seen);
+  return seen;
 }
 
-Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel,
-                          std::shared_ptr<Peer> peer) {
+Status SiteStreams::start(std::size_t node, ClusterClient& client, wire::StartStream stream, ConstPieces inputs,
+                          const CancelToken& cancel) {
   std::shared_ptr<Stream> own;
   {
     const std::lock_guard lock(mutex_);
@@ -295,9 +295,7 @@ Status SiteStreams::start(std::size_t node, wire::StartStream stream, ConstPiece
     format = formats_[own->stored.format];
   }
   const Patience patience(deadline_in(limits::kForwardTimeout), cancel);
-  if (!peer || !peer->alive()) {
-    TIDELINE_TRY(peer, client_at(node)->peer(node, patience));
-  }
+  TIDELINE_TRY(const auto peer, client.peer(node, patience));
   TIDELINE_CHECK_OK(sweep(node, *peer, patience));
   TIDELINE_TRY(stream.claim, term_->claim_for(name_of(node), *peer, patience));
   std::vector<std::span<const std::byte>> payload(inputs.begin(), inputs.end());
@@ -393,7 +391,11 @@ void SiteStreams::rest(std::size_t node, const Sha256& id) {
   stream->wish = Wish::kRest;
   // A pause waits for the requests in flight, which starve on a full node. The results of its other tasks must not wait too.
   const auto pause = [this, node, id, stream] {
-    guarded("pausing a stream", [&] { (void)say_wish(node, *client_at(node), id, *stream); });
+    const auto say = [&](ClusterClient& client) {
+      (void)say_wish(node, client, id, *stream);
+      return Status();
+    };
+    guarded("pausing a stream", [&] { (void)clients_.lend(seen_from(node), say); });
     const std::scoped_lock done(mutex_);
     stream->is_pausing = false;
     if (stream->wish != Wish::kAsItIs) (void)wake(node);
@@ -742,7 +744,7 @@ void SiteStreams::work(std::size_t node) {
     bool is_there = false;
     const bool is_done = guarded("fetching a node's results", [&] {
       if (const auto now = present_cluster(); std::exchange(cluster, now) != now) client.reset();
-      if (!client) client = client_at(node);
+      if (!client) client = std::make_unique<ClusterClient>(clients_.transport(), seen_from(node));
       if (!say_wishes(node, *client)) {
         const std::lock_guard lock(mutex_);
         site(node).is_unreachable = true;

@@ -24,6 +24,7 @@
 #include <thread>
 #include <vector>
 
+#include "control/coordinator/client_pool.h"
 #include "control/coordinator/fleet_term.h"
 #include "control/coordinator/store.h"
 #include "control/coordinator/stream_progress.h"
@@ -31,8 +32,6 @@
 #include "core/base/cancel.h"
 #include "core/base/log.h"
 #include "core/platform/thread_pool.h"
-#include "net/client/client.h"
-#include "net/transport/transport.h"
 #include "net/wire/stream_changes.h"
 #include "net/wire/stream_messages.h"
 #include "planning/cluster/cluster.h"
@@ -65,9 +64,9 @@ class SiteStreams {
     std::function<answers::DeliveryProgress(const std::string& task)> progress_of = nullptr;
   };
 
-  // `transport` must outlive it. `before`: what save_to() of an earlier coordinator left. `owner`: as StoredFleet has it.
+  // `clients` must outlive it. `before`: what save_to() of an earlier coordinator left. `owner`: as StoredFleet has it.
   // `term`: null for one without an election.
-  SiteStreams(Transport& transport, Cluster cluster, std::string owner, const StoredFleet& before, Watermarks watermarks,
+  SiteStreams(ClientPool& clients, Cluster cluster, std::string owner, const StoredFleet& before, Watermarks watermarks,
               std::shared_ptr<FleetTerm> term = nullptr);
   ~SiteStreams() { stop(); }
   SiteStreams(const SiteStreams&) = delete;
@@ -106,9 +105,8 @@ class SiteStreams {
   const std::shared_ptr<FleetTerm>& term() const { return term_; }
 
   // Adds claim and description, and returns when the plan is installed. The result format is the last of `inputs`, if there is
-  // one. kUnsupported names a node that reads no cameras. `peer`: that node, if it is connected.
-  Status start(std::size_t node, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel,
-               std::shared_ptr<Peer> peer = nullptr);
+  // one. kUnsupported names a node that reads no cameras. `client`: one whose source is that node.
+  Status start(std::size_t node, ClusterClient& client, wire::StartStream stream, ConstPieces inputs, const CancelToken& cancel);
   // The node stops reading the camera. Its stored results are still fetched.
   void rest(std::size_t node, const Sha256& id);
   // The same for a task that is removed; the stream ends when it is drained.
@@ -200,11 +198,11 @@ class SiteStreams {
   Result<bool> read(std::size_t node, ClusterClient& client, const CancelToken& news);
   void wait_for_sinks(std::size_t node, const CancelToken& news);
   void take(Stream& stream, std::uint64_t run, const wire::StreamAnswer& answer, std::span<const std::byte> payload);
-  std::unique_ptr<ClusterClient> client_at(std::size_t node) const;
+  Cluster seen_from(std::size_t node) const;
   std::shared_ptr<const Cluster> present_cluster() const;
   std::string name_of(std::size_t node) const { return present_cluster()->nodes[node].name; }
 
-  Transport& transport_;
+  ClientPool& clients_;
   mutable std::mutex cluster_mutex_;        // no other lock is taken under it
   std::shared_ptr<const Cluster> cluster_;  // guarded by cluster_mutex_
   const std::string owner_;

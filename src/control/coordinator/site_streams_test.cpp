@@ -42,7 +42,7 @@ class SiteStreamsTest : public NodesTest {
   void restart(const std::string& owner = "owner") {
     site_.reset();
     taken_.clear();
-    site_.emplace(*transport_, cluster_, owner, state_,
+    site_.emplace(clients_, cluster_, owner, state_,
                   SiteStreams::Watermarks{.published = [this] { return taken().size(); },
                                           .secured = [this] { return std::min<std::uint64_t>(secured_, taken().size()); }});
   }
@@ -97,6 +97,7 @@ class SiteStreamsTest : public NodesTest {
   std::atomic<std::uint64_t> secured_{1'000'000};
   std::mutex mutex_;
   std::vector<std::string> taken_;
+  ClientPool clients_{*transport_};
   std::optional<SiteStreams> site_;
 };
 

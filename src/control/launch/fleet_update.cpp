@@ -73,6 +73,7 @@ Place place_with(const Fleet& fleet, const FleetProfiles& profiles, const FleetT
 Status upload_new_version(const TaskCaller& caller, const FleetView& running, const Fleet& fleet, const FleetProfiles& profiles,
                           std::size_t model, const LoadedModel& loaded) {
   const auto transport = make_node_transport(caller.access);
+  ClientPool clients(*transport);
   const CancelToken stop;
   const auto forwarding = caller.control.cancel.watch([stop] { stop.cancel(); });
   ThreadPool timer(1);
@@ -85,7 +86,7 @@ Status upload_new_version(const TaskCaller& caller, const FleetView& running, co
     std::erase_if(place.ways, [&](const auto& way) { return std::ranges::count(sent, way.plan) > 0; });
     for (const auto& way : place.ways) sent.push_back(way.plan);
     // Any other error is that of a node or a link, which the coordinator knows how to avoid.
-    Status pushed = push_segments(task, loaded, {}, place, TaskUploads::Work::kUpload, *transport, stop);
+    Status pushed = push_segments(task, loaded, {}, place, TaskUploads::Work::kUpload, clients, stop);
     if (!pushed && is_store_full(pushed.error())) return pushed;
   }
   return caller.control.check();

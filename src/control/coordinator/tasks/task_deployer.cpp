@@ -115,7 +115,7 @@ TaskDeployer::TaskDeployer(const WantedFleet& wanted, const SiteHealth& health, 
       deployments_(threads_unless_stepped(wanted.setup().is_stepped, kDeploymentsAtOnce)),
       transfers_(kDeploymentsAtOnce),
       endings_(threads_unless_stepped(wanted.setup().is_stepped, kEndingsAtOnce)),
-      uploads_(wanted, health, speed, transport, wakeup, transfers_, endings_),
+      uploads_(wanted, health, speed, io.clients(), wakeup, transfers_, endings_),
       refusals_(wanted, speed, uploads_) {}
 
 lifecycle::Action TaskDeployer::handle(ManagedTask& task, const lifecycle::Event& event) {

@@ -61,7 +61,7 @@ TaskIo::TaskIo(const WantedFleet& wanted, const FleetCosts& costs, const SiteHea
     : wanted_(wanted),
       costs_(costs),
       health_(health),
-      transport_(transport),
+      clients_(transport),
       feeds_(wanted.fleet().tasks, wanted.setup().http, wanted.fleet().folder, wanted.setup().input_folder) {}
 
 Status TaskIo::open(const StoredFleet& stored, Accounts accounts) {
@@ -82,7 +82,7 @@ Status TaskIo::open(const StoredFleet& stored, Accounts accounts) {
                                      .secured = [publisher = publisher_] { return publisher->secured(); }};
   if (setup.leadership)
     watermarks.progress_of = [publisher = publisher_](const std::string& task) { return publisher->progress_of(task); };
-  streams_ = std::make_unique<SiteStreams>(transport_, wanted_.cluster(), owner_, stored, std::move(watermarks), term);
+  streams_ = std::make_unique<SiteStreams>(clients_, wanted_.cluster(), owner_, stored, std::move(watermarks), term);
   for (const FleetModel& model : setup.fleet.models)
     is_model_unchanged_.push_back(is_same_file && is_older_than_state(model, setup.state_file));
   return {};
@@ -167,7 +167,7 @@ Result<std::shared_ptr<TaskCameras>> TaskIo::open_cameras(const ManagedTask& man
                                               .group = *model.group,
                                               .behind = *model.inputs.loaded,
                                               .inputs = model.inputs,
-                                              .transport = transport_,
+                                              .transport = clients_.transport(),
                                               .cluster = cluster,
                                               .streams = *streams_,
                                               .sink = sink_of(managed)}));
@@ -177,7 +177,7 @@ Result<std::shared_ptr<TaskCameras>> TaskIo::open_cameras(const ManagedTask& man
                                            .is_model_unchanged = is_model_unchanged_[task.model],
                                            .loaded = *model.inputs.loaded,
                                            .inputs = model.inputs,
-                                           .transport = transport_,
+                                           .clients = clients_,
                                            .cluster = cluster,
                                            .streams = *streams_,
                                            .sink = sink_of(managed),

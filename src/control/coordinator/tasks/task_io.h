@@ -50,8 +50,9 @@ class TaskIo {
 
   const std::string& owner() const { return owner_; }
   TaskFeeds& feeds() { return feeds_; }
-  // These three are thread-safe.
+  // These four are thread-safe.
   EventPublisher& publisher() const { return *publisher_; }
+  ClientPool& clients() { return clients_; }
   SiteStreams& streams() const { return *streams_; }
   UseTally& use() const { return *use_; }
   const std::shared_ptr<EventPublisher>& shared_publisher() const { return publisher_; }
@@ -62,7 +63,7 @@ class TaskIo {
   const WantedFleet& wanted_;
   const FleetCosts& costs_;
   const SiteHealth& health_;
-  Transport& transport_;
+  ClientPool clients_;
   std::string owner_;                     // identifies this fleet on the nodes
   std::vector<bool> is_model_unchanged_;  // by model, as in SiteStreams::Source
   TaskFeeds feeds_;

@@ -37,7 +37,7 @@ bool is_rehearsed(const TaskRun& run, const TaskRunner::SourcePlan& way) {
 }  // namespace
 
 Status push_segments(const FleetTask& task, const LoadedModel& loaded, const FittedVariants& fitted, const Place& place,
-                     TaskUploads::Work work, Transport& transport, const CancelToken& cancel) {
+                     TaskUploads::Work work, ClientPool& clients, const CancelToken& cancel) {
   Cluster cluster = *place.cluster;
   // Gates divide the segments, and are off if the results stay on another node.
   ActiveGates gates;
@@ -51,10 +51,15 @@ Status push_segments(const FleetTask& task, const LoadedModel& loaded, const Fit
     const auto own = fitted.find(way.plan.variant);
     TIDELINE_TRY(const LoadedModel* runs, variant_of(own != fitted.end() ? *own->second : loaded, way.plan.variant));
     TIDELINE_CHECK_OK(SourcePolicy{.kept_blocks = task.keep_on_source}.check_plan(way.plan, cluster, runs->chain));
-    ClusterClient client(transport, cluster);
     if (work == TaskUploads::Work::kUpload) {
-      TIDELINE_CHECK_OK(client.push(runs->model, runs->chain, way.plan, cancel, {}, gates.exits, gates.caches));
+      const auto push = [&](ClusterClient& client) -> Status {
+        TIDELINE_CHECK_OK(client.push(runs->model, runs->chain, way.plan, cancel, {}, gates.exits, gates.caches));
+        return {};
+      };
+      TIDELINE_CHECK_OK(clients.lend(cluster, push));
     } else {
+      // What it installs ends with its session.
+      ClusterClient client(clients.transport(), cluster);
       TIDELINE_CHECK_OK(client.deploy(runs->model, runs->chain, way.plan, cancel, {}, way.shares, gates.exits, gates.caches));
       const Nanos timeout = std::chrono::duration_cast<Nanos>(task.deadline) + kRehearsalGrace;
       TIDELINE_TRY(const std::vector<Tensor> request, synthetic_request(*runs));
@@ -168,7 +173,7 @@ std::future<Status> TaskUploads::send(const FleetTask& task, const Place& place,
                        fitted = fitted_variants_of(wanted_.fleet(), wanted_.models(), task.model), place, work, cancel] {
         Status sent;
         guarded("uploading a model",
-                [&] { sent = push_segments(task, *model->inputs.loaded, fitted, place, work, transport_, cancel); });
+                [&] { sent = push_segments(task, *model->inputs.loaded, fitted, place, work, clients_, cancel); });
         outcome->set_value(std::move(sent));
         wakeup_.notify();
       });

@@ -4,6 +4,7 @@
 
 #include <vector>
 
+#include "control/coordinator/client_pool.h"
 #include "control/coordinator/observed/site_speed.h"
 #include "control/coordinator/wakeup.h"
 #include "core/platform/thread_pool.h"
@@ -13,12 +14,12 @@ namespace tideline::fleet {
 class TaskUploads {
  public:
   // Uploads run on `transfers`. They are cancelled on `endings`, because a cancellation may wait for a node.
-  TaskUploads(const WantedFleet& wanted, const SiteHealth& health, const SiteSpeed& speed, Transport& transport, Wakeup& wakeup,
+  TaskUploads(const WantedFleet& wanted, const SiteHealth& health, const SiteSpeed& speed, ClientPool& clients, Wakeup& wakeup,
               ThreadPool& transfers, ThreadPool& endings)
       : wanted_(wanted),
         health_(health),
         speed_(speed),
-        transport_(transport),
+        clients_(clients),
         wakeup_(wakeup),
         transfers_(transfers),
         endings_(endings) {}
@@ -51,7 +52,7 @@ class TaskUploads {
   const WantedFleet& wanted_;
   const SiteHealth& health_;
   const SiteSpeed& speed_;
-  Transport& transport_;
+  ClientPool& clients_;
   Wakeup& wakeup_;
   ThreadPool& transfers_;
   ThreadPool& endings_;
@@ -59,6 +60,6 @@ class TaskUploads {
 
 // The work of TaskUploads::send(), on the calling thread.
 Status push_segments(const FleetTask& task, const LoadedModel& loaded, const FittedVariants& fitted, const Place& place,
-                     TaskUploads::Work work, Transport& transport, const CancelToken& cancel);
+                     TaskUploads::Work work, ClientPool& clients, const CancelToken& cancel);
 
 }  // namespace tideline::fleet
