@@ -13,7 +13,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kAskPeriod{250};
 constexpr std::chrono::milliseconds kAskTimeout{1500};
-// For a node that was up. Its link may only be slow, and heartbeats end the request sooner if it is dead.
+// For a node that was up, or is known to be down. Its link or this host may only be slow, and heartbeats end the request sooner
+// if it is dead. A probe that times out loses its handshakes, so short retries can overload a host for good.
 constexpr std::chrono::seconds kSlowLinkTimeout{30};
 // One broken connection is no dead node. Where this process came back from a question long after its deadline, it had no
 // processor time to read the answer, and asks again.
@@ -165,14 +166,14 @@ void NodeWatch::keep_contact(Watched& watched, const WatchedWay& way) const {
   // Without a poll the next probe tries again. Coordinator::failure() reports a refused term.
   if (!peer || (term_ && !term_->renew(cluster_.nodes[way.node].name, **peer, timeout))) return watched.poll.reset();
   if (watched.poll || is_stepped_) return;
-  if (auto poll = StatusPoll::start(*peer, {deadline_in(kAskTimeout), stop_})) watched.poll = std::move(*poll);
+  if (auto poll = StatusPoll::start(*peer, {deadline_in(kSlowLinkTimeout), stop_})) watched.poll = std::move(*poll);
 }
 
-Result<wire::NodeStatus> NodeWatch::request_status(Watched& watched, const WatchedWay& way) const {
+Result<wire::NodeStatus> NodeWatch::request_status(Watched& watched, const WatchedWay& way, Nanos timeout) const {
   if (probe_) return probe_(way.node);
   if (!watched.is_up) {
     watched.hold.reset();
-    return watched.client->status(way.node, {deadline_in(kAskTimeout), stop_});
+    return watched.client->status(way.node, {deadline_in(timeout), stop_});
   }
   // The long poll of a source is a StatusPoll.
   auto hold = way.node == way.source || is_stepped_ ? std::chrono::milliseconds(0) : watched.hold.next();
@@ -188,15 +189,18 @@ bool NodeWatch::has_result_since(const WatchedWay& way, SteadyTime since) const 
 void NodeWatch::check(Watched& watched, const WatchedWay& way) {
   watched.probed_at = std::chrono::steady_clock::now();
   ClusterClient& client = *watched.client;
+  std::unique_lock lock(mutex_);
+  const Nanos timeout = watched.asked && watched.answers != true ? Nanos(kSlowLinkTimeout) : Nanos(kAskTimeout);
+  lock.unlock();
   const auto status_of = [&](std::size_t node) {
-    return probe_ ? probe_(node) : client.status(node, {deadline_in(kAskTimeout), stop_});
+    return probe_ ? probe_(node) : client.status(node, {deadline_in(timeout), stop_});
   };
   bool was_late = false;
   const auto ask = [&](bool& restarted) {
     const SteadyTime asked = std::chrono::steady_clock::now();
-    const auto status = request_status(watched, way);
+    const auto status = request_status(watched, way, timeout);
     const SteadyTime ended = std::chrono::steady_clock::now();
-    was_late = ended - asked >= kAskTimeout + kAskPeriod;
+    was_late = ended - asked >= timeout + kAskPeriod;
     // A refusal is no timeout: results that a node had stored may be older than it. Nor is a long poll that the heartbeat has
     // ended, because the last results of a frozen node are always that recent.
     const bool could_not_connect = !watched.is_up && ended - asked >= kAskTimeout;
@@ -209,7 +213,7 @@ void NodeWatch::check(Watched& watched, const WatchedWay& way) {
       // A node on the way has probes of its own.
       const bool has_other_version =
           !status && status.error().reason == ErrorReason::kOtherVersion && status.error().node == cluster_.nodes[way.node].name;
-      const std::lock_guard lock(mutex_);
+      const std::lock_guard noting(mutex_);
       if (is_denied && !watched.refusal) log(LogLevel::kWarning, status.error().message);
       watched.refusal = is_denied || has_other_version ? std::optional(status.error()) : std::nullopt;
     }
@@ -237,7 +241,7 @@ void NodeWatch::check(Watched& watched, const WatchedWay& way) {
     report_exception("probing a node");
     answers = std::nullopt;
   }
-  const std::lock_guard lock(mutex_);
+  lock.lock();
   // A dead node stays dead until its gateway's own probe has failed too. Otherwise it would seem to have returned.
   if (answers || watched.answers != false || has_failed_gateway(way)) watched.answers = answers;
   watched.restarted = watched.restarted || restarted;

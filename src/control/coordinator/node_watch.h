@@ -135,7 +135,8 @@ class NodeWatch {
   // Of many broken ways to one node, only a few are probed at the full rate. The others follow when it has responded.
   bool may_probe(const Watched& watched, const WatchedWay& way);
   void check(Watched& watched, const WatchedWay& way);
-  Result<wire::NodeStatus> request_status(Watched& watched, const WatchedWay& way) const;
+  // `timeout`: for a node that is not up.
+  Result<wire::NodeStatus> request_status(Watched& watched, const WatchedWay& way, Nanos timeout) const;
   void note_status(Watched& watched, const wire::NodeStatus& status);
   // Renews the term at a source, and starts its long poll if it has none.
   void keep_contact(Watched& watched, const WatchedWay& way) const;

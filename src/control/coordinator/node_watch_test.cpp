@@ -136,7 +136,34 @@ class LateTransport final : public Transport {
   std::atomic<int> refusals_;
 };
 
+// As on a busy host or a long link: every connection but the first takes longer to open than a first probe waits.
+class SlowHandshakes final : public Transport {
+ public:
+  explicit SlowHandshakes(Transport& inner) : inner_(inner) {}
+  Result<std::unique_ptr<Connection>> connect(const Address& address, SteadyTime deadline, const CancelToken* cancel) override {
+    const SteadyTime opens_at = deadline_in(has_connected_.exchange(true) ? 1600ms : 0ms);
+    std::this_thread::sleep_until(std::min(opens_at, deadline));
+    if (deadline < opens_at) return Error{ErrorCode::kDeadlineExceeded, "the handshake has timed out"};
+    return inner_.connect(address, deadline, cancel);
+  }
+  Result<std::unique_ptr<Listener>> listen(const Address& address) override { return inner_.listen(address); }
+
+ private:
+  Transport& inner_;
+  std::atomic<bool> has_connected_ = false;
+};
+
 using NodeWatchOnNodes = NodesTest;
+
+TEST_F(NodeWatchOnNodes, ANodeWithSlowHandshakesComesUp) {
+  SlowHandshakes transport(*transport_);
+  NodeWatch watch(transport, cluster_, nullptr, {}, true);
+  ASSERT_TRUE(watch.add({.source = 0, .node = 0}));
+  watch.probe_all();
+  ASSERT_TRUE(watch.seen().dead.contains(0));
+  watch.probe_all();
+  EXPECT_EQ(watch.seen(), NodesSeen{});
+}
 
 TEST_F(NodeWatchOnNodes, ANodeIsBlamedForItsOwnSilenceButNotForASourceThatComesBack) {
   const WatchedWay way{.source = 0, .node = 2, .gateway = 1};
