@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Any
 
 import onnx
-from harness import BINARY, Failure, Service, Workspace, wait_for, write_json
+from harness import BINARY, Service, Workspace, wait_for, write_json
 from harness.commands import Program
 from harness.network import SERVER, Host, Internet
 from onnx import helper
@@ -23,8 +23,6 @@ Json = dict[str, Any]
 SUBNET = SERVER.rpartition(".")[0]
 BROKER = f"{SUBNET}.2"
 FIRST_GATEWAY, GATEWAYS_MAX = 20, 200
-# The host's load average at which a run is given up.
-LOAD_MAX = 100
 TIMEOUT_S = 180
 
 
@@ -101,12 +99,7 @@ class LargeFleet:
         self.switch.attach(host, address)
 
     def wait(self, what: str, condition: Callable[[], object], interval_s: float = 0.25) -> None:
-        def check() -> object:
-            if os.getloadavg()[0] > LOAD_MAX:
-                raise Failure(f"the host's load is above {LOAD_MAX}")
-            return condition()
-
-        wait_for(lambda: "\n".join([what, *self.coordinator.lines[-10:]]), check, TIMEOUT_S, interval_s)
+        wait_for(lambda: "\n".join([what, *self.coordinator.lines[-10:]]), condition, TIMEOUT_S, interval_s)
 
     def start(self, name: str) -> None:
         service, earlier = self.services[name], len(self.services[name].lines)

@@ -306,7 +306,9 @@ Result<Peer::Answer> Peer::exchange(wire::FrameType type, wire::FrameType purpos
     if (frame->header.request_id != id) return Error{ErrorCode::kCorrupt, "it responded to an unknown request"};
     connection.broken = false;
     const std::lock_guard lock(mutex_);
-    close_idle_at_ = ends_deployment(purpose) ? deadline_in(kDeploymentLinger) : kNoDeadline;
+    // A failed deployment is tried again, and each new connection costs a handshake.
+    const bool has_deployed = ends_deployment(purpose) && made.type != wire::FrameType::kError;
+    close_idle_at_ = has_deployed ? deadline_in(kDeploymentLinger) : kNoDeadline;
     return made;
   });
   if (!answer && patience.cancelled()) return interrupted();
