@@ -184,8 +184,10 @@ class NodeSinks(unittest.TestCase):
         self.wait_for("the removed task still runs", lambda: self.task_status("door")["state"] == "running"
                       and node()["streams"] == 1 and not any(sink["error"] for sink in site.status()["sinks"]))
         self.assertGreaterEqual(delivered(), shown)
-        kill_gateway()
+        # The coordinator has had no time to notice this.
+        gateway.signal(signal.SIGSTOP)
         self.assertIn("task 'door' could not be stopped on node 'gateway'", warnings("down"))
+        gateway.stop(signal.SIGKILL)
 
     def test_settings_that_cannot_work_are_refused(self):
         def refusal_of(**changes):

@@ -155,6 +155,8 @@ std::future<std::string> Coordinator::answer(std::string_view line) {
         return ready_reply(status_json(*view, view->files ? edited_files(*view->files) : std::vector<std::string>()));
       }
       case ControlCommand::kDown: {
+        // Nobody will stop a stream later, so its node must have responded just now.
+        parts_->io.streams().probe_nodes();
         const std::string reply = with_warnings({{"ending", true}}, parts_->io.streams().unstoppable(""),
                                                 "When the node is back, see `tideline status CLUSTER` to stop it");
         take_down();

@@ -45,6 +45,7 @@ class Coordinator {
   // Acts like the request `down`. Nodes then stop reading their cameras, which they do not when the coordinator merely stops.
   void take_down() { is_ending_ = true; }
   // Takes one request of control.h as a line. The reply to `status` comes within a moment, whatever nodes and disks do.
+  // For `down` the call itself waits up to 5 s for the nodes that read cameras.
   std::future<std::string> answer(std::string_view line);
   // Applies an edited fleet, waits for the tasks that it starts, and returns the changes as JSON. After an error other than
   // kCancelled, nothing has changed. The state file, spools, watcher, clock, director and limits stay those of start().

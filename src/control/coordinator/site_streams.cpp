@@ -9,6 +9,7 @@
 
 #include "control/coordinator/site_edit.h"
 #include "core/base/backoff.h"
+#include "core/base/error_kinds.h"
 #include "core/base/error_reason.h"
 #include "core/base/guard.h"
 #include "core/base/limits.h"
@@ -24,6 +25,7 @@ constexpr std::chrono::milliseconds kAcknowledgePeriod{250};
 constexpr std::chrono::milliseconds kSinksPeriod{500};
 constexpr std::chrono::seconds kReadTimeout{30};
 constexpr std::chrono::seconds kSayTimeout{10};
+constexpr std::chrono::seconds kProbeTimeout{5};
 constexpr std::chrono::milliseconds kSilentDelay{250}, kSilentDelayMax{2'000};
 // A backlog is fetched no further ahead of the sinks, so that it does not overflow their queues.
 constexpr std::uint64_t kUnsecuredMax = 256;
@@ -426,6 +428,22 @@ void SiteStreams::wait_until_heard(SteadyTime deadline) {
     }
     return true;
   });
+}
+
+void SiteStreams::probe_nodes() {
+  const Patience patience = uncancellable(deadline_in(kProbeTimeout));
+  const auto probe = [&](std::size_t node) {
+    const Status asked = clients_.lend(seen_from(node), [&](ClusterClient& client) -> Status {
+      TIDELINE_CHECK_OK(client.status(node, patience));
+      return {};
+    });
+    const std::scoped_lock lock(mutex_);
+    if (!asked && is_unreachable(asked.error())) site(node).is_unreachable = true;
+  };
+  ThreadPool probes;  // waits for its jobs after the lock is released
+  const std::scoped_lock lock(mutex_);
+  for (const auto& [node, at] : sites_)
+    if (!at->streams.empty() && !at->is_unreachable) (void)probes.post([&probe, node] { probe(node); });
 }
 
 std::vector<std::string> SiteStreams::unstoppable(const std::string& task) const {

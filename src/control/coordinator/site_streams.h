@@ -113,6 +113,8 @@ class SiteStreams {
   void retire(std::size_t node, const Sha256& id);
   // Waits until the nodes have confirmed all pauses and ends. An elected coordinator also waits for its sweeps.
   void wait_until_heard(SteadyTime deadline);
+  // Asks all nodes that have streams at once, so that unstoppable() also knows one that has only just frozen. Takes 5 s at most.
+  void probe_nodes();
   // A warning for each stream that is running, or may be, on a node that is unreachable. `task`: of that one; empty: of all.
   std::vector<std::string> unstoppable(const std::string& task) const;
   // A warning for each stream whose node has not confirmed the pause.
