@@ -377,6 +377,8 @@ TEST_F(FaultsTest, AFullLinkIsNotTheEndOfAPeer) {
   const auto peer = client.peer(0);
   ASSERT_TRUE(peer);
   far.is_mute = true;
+  // Without an awaited response, the next heartbeat may be as far away as the end of soon().
+  const Peer::Waiting waiting = (*peer)->begin_wait();
   EXPECT_TRUE(soon([&] { return !(*peer)->alive(); }));
 
   nodes_[0].reset();
