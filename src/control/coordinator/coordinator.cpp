@@ -155,7 +155,7 @@ std::future<std::string> Coordinator::answer(std::string_view line) {
         return ready_reply(status_json(*view, view->files ? edited_files(*view->files) : std::vector<std::string>()));
       }
       case ControlCommand::kDown: {
-        // Nobody will stop a stream later, so its node must have responded just now.
+        // A failed stop is not retried after the exit, so the warnings need the present state of each node.
         parts_->io.streams().probe_nodes();
         const std::string reply = with_warnings({{"ending", true}}, parts_->io.streams().unstoppable(""),
                                                 "When the node is back, see `tideline status CLUSTER` to stop it");
