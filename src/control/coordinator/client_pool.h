@@ -17,7 +17,7 @@ namespace tideline::fleet {
 
 class ClientPool {
  public:
-  // A client that nobody has borrowed for `linger` is closed. `transport` must outlive the pool.
+  // `linger` is the idle timeout of a client. `transport` must outlive the pool.
   explicit ClientPool(Transport& transport, Nanos linger = std::chrono::seconds(5)) : transport_(transport), linger_(linger) {}
 
   // Calls `work` with a client of that cluster that no other thread has. If it fails the client is closed, because an unfinished
